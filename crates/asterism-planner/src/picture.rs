@@ -1,4 +1,4 @@
-//! A host's picture with an index for the planner: the ports and tunnels of each network.
+//! A host's picture as the host sent it, with an index of each network's ports, and the [`TunnelTable`].
 //!
 //! The index is built when the picture arrives. Bridges and ports that did not change since the previous
 //! picture, which are most of them, are not read again.
@@ -6,11 +6,15 @@
 use std::{collections::BTreeSet, net::IpAddr, ops::Deref, sync::Arc};
 
 use asterism_model::{
-    BfdState, HostId, NetworkId, ObservedBridge, ObservedHost, ObservedPort, RowUuid,
+    BfdState, HostId, NetworkId, NetworkState, ObservedBridge, ObservedHost, ObservedPort, RowUuid,
     target::{is_carrier_network, tunnel_peer},
 };
 
-use crate::loop_guard::{Layout, Layouts};
+use crate::{
+    Tick,
+    evidence::{Arrival, Assumptions, Member, TunnelEvidence, TunnelTable},
+    loop_guard::{Layout, Layouts},
+};
 
 /// Dereferences to the [`ObservedHost`] that it was built from.
 #[derive(Debug, Clone)]
@@ -22,6 +26,7 @@ pub struct Picture {
     places: Vec<(NetworkId, usize, RowUuid)>,
     /// The peers of all tunnels with their addresses, sorted and unique.
     ends: Vec<(HostId, IpAddr)>,
+    table: Arc<TunnelTable>,
 }
 
 /// Our rows on one bridge.
@@ -30,8 +35,8 @@ struct Contents {
     layouts: Vec<(NetworkId, Layout)>,
     /// Including carriers; sorted by port.
     tunnels: Vec<TunnelEnd>,
-    /// The tunnels that bonds send over, if the switch reports them.
-    active: Vec<(NetworkId, HostId)>,
+    /// The members that bonds send over, if the switch reports them.
+    active: Vec<(NetworkId, Member)>,
     unfinished: Vec<NetworkId>,
 }
 
@@ -43,11 +48,12 @@ struct TunnelEnd {
     peer: HostId,
     state: BfdState,
     remote: Option<IpAddr>,
+    configured: Tick,
 }
 
 impl Picture {
     /// Builds the picture that follows `before`.
-    pub fn after(before: Option<&Self>, shown: Arc<ObservedHost>) -> Self {
+    pub fn after(before: Option<&Self>, shown: Arc<ObservedHost>, arrival: &Arrival<'_>) -> Self {
         let known = before.into_iter().flat_map(|before| before.shown.bridges.iter().zip(&before.contents));
         let mut known = known.peekable();
         let contents = shown.bridges.iter().map(|(uuid, bridge)| {
@@ -55,8 +61,10 @@ impl Picture {
             while known.next_if(|((earlier, _), _)| *earlier < uuid).is_some() {}
             match known.next_if(|((earlier, _), _)| *earlier == uuid) {
                 Some(((_, earlier), contents)) if earlier.is_one_with(bridge) => Arc::clone(contents),
-                Some(((_, earlier), contents)) => Arc::new(Contents::of(bridge, Some((earlier, contents)))),
-                None => Arc::new(Contents::of(bridge, None)),
+                Some(((_, earlier), contents)) => {
+                    Arc::new(Contents::of(bridge, Some((earlier, contents)), arrival.now))
+                }
+                None => Arc::new(Contents::of(bridge, None, arrival.now)),
             }
         });
         let contents: Vec<Arc<Contents>> = contents.collect();
@@ -75,7 +83,15 @@ impl Picture {
             }
         }
         places.sort_unstable();
-        Self { shown, contents, places, ends }
+        let reports = places.iter().filter(|(network, ..)| !is_carrier_network(*network)).flat_map(
+            |(network, index, _)| contents[*index].tunnels.iter().filter(|end| end.network == *network),
+        );
+        let reports =
+            reports.map(|end| TunnelEvidence::reported(end.network, end.peer, end.state, end.configured));
+        let active = contents.iter().flat_map(|contents| &contents.active).copied();
+        let table = before.map(|before| Arc::clone(&before.table)).unwrap_or_default();
+        let table = Arc::new(table.next(reports.collect(), active, arrival));
+        Self { shown, contents, places, ends, table }
     }
 
     fn places_of(&self, network: NetworkId) -> impl Iterator<Item = &(NetworkId, usize, RowUuid)> {
@@ -83,13 +99,11 @@ impl Picture {
         self.places[from..].iter().take_while(move |(other, ..)| *other == network)
     }
 
-    /// The tunnels of one network, by peer.
-    pub fn tunnels_of(&self, network: NetworkId) -> impl Iterator<Item = (HostId, BfdState)> {
-        let tunnels = self.places_of(network).flat_map(|(_, index, _)| &self.contents[*index].tunnels);
-        tunnels.filter(move |tunnel| tunnel.network == network).map(|tunnel| (tunnel.peer, tunnel.state))
+    pub fn tunnels(&self) -> &Arc<TunnelTable> {
+        &self.table
     }
 
-    /// The original picture.
+    /// The picture as the host sent it.
     pub fn shown(&self) -> &Arc<ObservedHost> {
         &self.shown
     }
@@ -132,21 +146,10 @@ impl Picture {
         layouts.flat_map(|(_, layout)| layout.peers())
     }
 
-    /// The tunnels of networks, by network and peer; carriers have no BFD.
-    pub fn tunnels(&self) -> impl Iterator<Item = (NetworkId, HostId, BfdState)> {
-        let tunnels = self.contents.iter().flat_map(|contents| &contents.tunnels);
-        tunnels.filter(|it| !is_carrier_network(it.network)).map(|it| (it.network, it.peer, it.state))
-    }
-
     /// The peers of all tunnels and their remote addresses. A peer has several addresses while a change is
     /// being applied.
     pub fn ends(&self) -> &[(HostId, IpAddr)] {
         &self.ends
-    }
-
-    /// The tunnel that the bond of each network sends over, if the switch reports it.
-    pub fn active(&self) -> impl Iterator<Item = (NetworkId, HostId)> {
-        self.contents.iter().flat_map(|contents| &contents.active).copied()
     }
 
     /// The networks whose bond may change again once the switch has applied the rows.
@@ -156,15 +159,18 @@ impl Picture {
 }
 
 impl Contents {
-    fn of(bridge: &ObservedBridge, before: Option<(&ObservedBridge, &Self)>) -> Self {
+    fn of(bridge: &ObservedBridge, before: Option<(&ObservedBridge, &Self)>, now: Tick) -> Self {
         let mut tunnels = Vec::with_capacity(bridge.ports.len());
         let (mut active, mut unfinished) = (Vec::new(), Vec::new());
         let mut networks = BTreeSet::new();
         for (uuid, port) in &bridge.ports {
             let Some(network) = port.network else { continue };
             networks.insert(network);
-            let peer = port.active.as_ref().and_then(|name| tunnel_peer(network, name));
-            active.extend(peer.map(|peer| (network, peer)));
+            let member = port.active.as_ref().and_then(|name| match tunnel_peer(network, name) {
+                Some(peer) => Some(Member::Tunnel(peer)),
+                None => port.uses_patch().then_some(Member::Patch),
+            });
+            active.extend(member.map(|member| (network, member)));
             let is_blocked_bond = port.is_blocked && port.interfaces.len() > 1;
             unfinished
                 .extend((is_blocked_bond || port.patch.or(port.announcer).is_some()).then_some(network));
@@ -172,14 +178,20 @@ impl Contents {
                 (it.network, it.is_protected) == (port.network, port.is_protected)
                     && it.interfaces.is_one_with(&port.interfaces)
             };
-            if let Some((_, known)) = before.filter(|(bridge, _)| bridge.ports.get(uuid).is_some_and(is_same))
-            {
-                let from = known.tunnels.partition_point(|tunnel| tunnel.port < *uuid);
-                tunnels.extend(known.tunnels[from..].iter().take_while(|tunnel| tunnel.port == *uuid));
+            let earlier = before.and_then(|(bridge, _)| bridge.ports.get(uuid));
+            let known = before.map_or(&[][..], |(_, known)| &known.tunnels);
+            let known = known[known.partition_point(|end| end.port < *uuid)..]
+                .iter()
+                .take_while(|end| end.port == *uuid);
+            if earlier.is_some_and(is_same) {
+                tunnels.extend(known);
                 continue;
             }
-            for interface in port.interfaces.values() {
+            for (row, interface) in port.interfaces.iter() {
                 let Some(peer) = tunnel_peer(network, &interface.name) else { continue };
+                let options =
+                    earlier.and_then(|port| port.interfaces.get(row)).map(|earlier| &earlier.options);
+                let same = known.clone().find(|end| end.peer == peer && options == Some(&interface.options));
                 let remote = interface.options.get("remote_ip").and_then(|text| text.parse().ok());
                 tunnels.push(TunnelEnd {
                     port: *uuid,
@@ -188,6 +200,7 @@ impl Contents {
                     peer,
                     state: interface.bfd_state,
                     remote,
+                    configured: same.map_or(now, |end| end.configured),
                 });
             }
         }
@@ -203,7 +216,9 @@ impl Contents {
 
 impl From<ObservedHost> for Picture {
     fn from(shown: ObservedHost) -> Self {
-        Self::after(None, Arc::new(shown))
+        let state = &NetworkState::default();
+        let arrival = Arrival { state, is_new_session: true, suspects: Assumptions::new(), now: Tick(0) };
+        Self::after(None, Arc::new(shown), &arrival)
     }
 }
 
@@ -217,7 +232,7 @@ impl Deref for Picture {
 
 impl PartialEq for Picture {
     fn eq(&self, other: &Self) -> bool {
-        self.shown == other.shown
+        self.shown == other.shown && self.table == other.table
     }
 }
 

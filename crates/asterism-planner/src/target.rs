@@ -15,7 +15,7 @@ use crate::{
     participants::Participants,
 };
 
-/// Everything that Asterism wants on a host. It depends on the state alone, so two replicas or two versions
+/// Everything that Asterism wants on a host. It depends on the state alone, so all replicas of one version
 /// derive the same. A host that is leaving or removed should have nothing.
 pub fn target(state: &NetworkState, host: HostId) -> HostTarget {
     Targets::of(state).host(host)
@@ -191,12 +191,11 @@ impl Targets<'_> {
         network: NetworkId,
         peer: HostId,
         is_uplink: bool,
-        is_drained: bool,
     ) -> Option<Tunnel> {
         let state = self.members.state();
         let (network, topology) = (state.networks().get(&network)?, state.topologies().get(&network)?);
         let role = if is_uplink { PortRole::Uplink } else { PortRole::Downlink };
-        self.tunnels(self.members.get(host)?, network, topology)(peer, role, is_drained)
+        self.tunnels(self.members.get(host)?, network, topology)(peer, role, false)
     }
 
     /// The peers of a host in one network.

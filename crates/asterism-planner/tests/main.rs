@@ -4,5 +4,6 @@
 
 mod duplicates;
 mod laws;
+mod layers;
 mod scenarios;
 mod verify;

@@ -10,8 +10,12 @@ use asterism_model::{BfdState, HostId, NetworkId, Vni};
 
 use crate::{FlapDamping, HealthTimeouts, Picture, Tick, scope::Scope};
 
+mod tunnels;
 mod view;
 
+pub use tunnels::{
+    ActiveUplink, Arrival, Assumption, Assumptions, Basis, Member, TunnelEvidence, TunnelTable,
+};
 pub(crate) use view::View;
 
 /// The leader's view of all hosts at one moment. Each new leader starts with an empty one.
@@ -31,7 +35,7 @@ impl Evidence {
         self.hosts.get(&host).is_some_and(HostEvidence::answers)
     }
 
-    /// The state that a host reports for its end of the tunnel to `peer`. `None` if it does not answer, or
+    /// The state of a host's end of the tunnel to `peer`. `None` if it does not answer, or
     /// has no such tunnel.
     pub fn link(&self, network: NetworkId, host: HostId, peer: HostId) -> Option<BfdState> {
         self.view(network, host)?.link(peer)
@@ -47,9 +51,10 @@ impl Evidence {
         self.view(network, host).is_some_and(View::is_closed)
     }
 
-    /// Whether a host reports that its switch has no tunnel of the network with another key.
+    /// Whether a host answers, and has no tunnel of the network with another key. A duplicate host has no rows.
     pub fn uses_only(&self, network: NetworkId, host: HostId, keys: &[Vni]) -> bool {
-        self.view(network, host).is_some_and(|view| !view.picture.lags && view.has_only(keys))
+        self.answers(host)
+            && self.view(network, host).is_none_or(|view| !view.picture.lags && view.has_only(keys))
     }
 
     pub(crate) fn view(&self, network: NetworkId, host: HostId) -> Option<View<'_>> {
@@ -85,7 +90,7 @@ impl Evidence {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostEvidence {
     pub session: SessionEvidence,
-    /// The BFD state of the tunnels to each peer. Used only while the session is up.
+    /// The summary of its [`TunnelTable`] for each peer. Used only while the session is up.
     pub paths: BTreeMap<HostId, Path>,
     /// When the carriers of this host last changed. Its IPsec daemon then has to negotiate with its peers.
     /// Until it has, tunnels that are down say nothing about the host.
@@ -171,3 +176,6 @@ pub enum Path {
     /// does not work.
     Pending { since: Tick },
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,10 +1,11 @@
-//! What one host's picture shows of one network.
+//! What is known of one network on one host: rows from the picture, and states from the table of tunnels.
 
 use asterism_model::{
     BfdState, BondMode, HostId, NetworkId, ObservedBridge, ObservedInterface, ObservedPort, OvsVersion,
     RowUuid, Vni, target::tunnel_peer,
 };
 
+use super::{Member, TunnelEvidence};
 use crate::Picture;
 
 #[derive(Clone, Copy)]
@@ -16,7 +17,35 @@ pub(crate) struct View<'a> {
 impl<'a> View<'a> {
     /// The state of its end of the tunnel to `peer`. `None` if it has no such tunnel.
     pub fn link(self, peer: HostId) -> Option<BfdState> {
-        self.picture.tunnels_of(self.network).find(|(other, _)| *other == peer).map(|(_, state)| state)
+        self.evidence(peer).map(|tunnel| tunnel.state)
+    }
+
+    pub fn evidence(self, peer: HostId) -> Option<&'a TunnelEvidence> {
+        self.picture.tunnels().get(self.network, peer)
+    }
+
+    pub fn tunnels(self) -> impl Iterator<Item = &'a TunnelEvidence> {
+        self.picture.tunnels().of(self.network)
+    }
+
+    /// The port with its tunnel to `peer`.
+    pub fn port_to(self, peer: HostId) -> Option<(RowUuid, &'a ObservedPort)> {
+        self.picture.ports_of(self.network).find(|(_, port)| self.members(port).any(|member| member == peer))
+    }
+
+    /// The peers of a port's tunnels.
+    pub fn members(self, port: &'a ObservedPort) -> impl Iterator<Item = HostId> {
+        port.interfaces.values().filter_map(move |interface| tunnel_peer(self.network, &interface.name))
+    }
+
+    /// Those of them that are up and not drained.
+    pub fn usable_members(self, port: &'a ObservedPort) -> impl Iterator<Item = HostId> {
+        self.members(port).filter(move |peer| self.link(*peer) == Some(BfdState::Up))
+    }
+
+    /// The member that its bond uses.
+    pub fn active(self) -> Option<Member> {
+        self.picture.tunnels().active(self.network)
     }
 
     /// Its end of the tunnel to `peer`.
@@ -26,7 +55,7 @@ impl<'a> View<'a> {
 
     /// Whether the tunnel to `peer` is alive, even if it is drained.
     pub fn lives(self, peer: HostId) -> bool {
-        matches!(self.link(peer), Some(BfdState::Up | BfdState::Drained))
+        self.evidence(peer).is_some_and(TunnelEvidence::lives)
     }
 
     /// The bridge with its tunnels.
@@ -43,26 +72,31 @@ impl<'a> View<'a> {
 
     /// The hosts to which it has a tunnel.
     pub fn peers(self) -> impl Iterator<Item = HostId> {
-        self.picture.tunnels_of(self.network).map(|(peer, _)| peer)
+        self.tunnels().map(|tunnel| tunnel.peer)
     }
 
     /// Whether its bond sends over the tunnel to `peer`.
     pub fn sends_by(self, peer: HostId) -> bool {
-        self.bond_of(peer).is_some()
+        self.active() == Some(Member::Tunnel(peer)) && self.link(peer).is_some()
     }
 
     /// The other peers to which the bond that uses the tunnel to `peer` could switch.
     pub fn alternatives(self, peer: HostId) -> impl Iterator<Item = HostId> {
-        let members = self.bond_of(peer).into_iter().flat_map(|port| port.interfaces.values());
-        let others = members.filter(|interface| interface.bfd_state == BfdState::Up);
-        let others = others.filter_map(move |interface| tunnel_peer(self.network, &interface.name));
-        others.filter(move |other| *other != peer)
+        let bond = self.port_to(peer).filter(|_| self.sends_by(peer));
+        bond.into_iter()
+            .flat_map(move |(_, port)| self.usable_members(port))
+            .filter(move |other| *other != peer)
     }
 
     /// Whether it has a bond that is not open, but could be.
     pub fn is_closed(self) -> bool {
         let is_closed = |port: &ObservedPort| port.mode.is_some_and(|mode| mode != BondMode::Open);
         self.ports().any(|port| port.interfaces.len() > 1 && is_closed(port))
+    }
+
+    /// Whether its bond is open or about to be.
+    pub fn runs_lacp(self) -> bool {
+        self.ports().any(|port| matches!(port.mode, Some(BondMode::Ready | BondMode::Open)))
     }
 
     /// Its uplink port, if that is [stopped](ObservedPort::is_stopped).
@@ -75,22 +109,29 @@ impl<'a> View<'a> {
         self.ports().find(|port| port.patch.is_some())
     }
 
-    /// Whether it sends into a gateway's VLAN, and could be steered to a working tunnel.
-    pub fn can_leave_patch(self) -> bool {
-        let works = |port: &ObservedPort| port.interfaces.values().any(|it| it.bfd_state == BfdState::Up);
-        let version = || self.picture.ovs_version.as_ref()?.parse().ok();
-        self.patch_port().is_some_and(|port| port.uses_patch() && works(port))
-            && version().is_some_and(OvsVersion::has_bond_primary)
+    /// Whether it sends into a gateway's VLAN.
+    pub fn uses_patch(self) -> bool {
+        self.patch_port()
+            .is_some_and(|port| port.interfaces.is_empty() || self.active() == Some(Member::Patch))
+    }
+
+    /// The working tunnel to which its bond could be moved, if it sends into a gateway's VLAN.
+    pub fn tunnel_beside_patch(self) -> Option<HostId> {
+        if self.active() != Some(Member::Patch) || !self.has_bond_primary() {
+            return None;
+        }
+        self.usable_members(self.patch_port()?).next()
+    }
+
+    /// Whether its switch can be told which member a bond should use.
+    pub fn has_bond_primary(self) -> bool {
+        let version = self.picture.ovs_version.as_ref().and_then(|version| version.parse().ok());
+        version.is_some_and(OvsVersion::has_bond_primary)
     }
 
     /// Whether each of its tunnels has one of these keys.
     pub fn has_only(self, keys: &[Vni]) -> bool {
         self.interfaces().all(|interface| keys.iter().any(|key| interface.has_key(*key)))
-    }
-
-    fn bond_of(self, active: HostId) -> Option<&'a ObservedPort> {
-        let is_its = |name: &str| tunnel_peer(self.network, name) == Some(active);
-        self.ports().find(|port| port.active.as_deref().is_some_and(is_its))
     }
 
     fn interfaces(self) -> impl Iterator<Item = &'a ObservedInterface> {

@@ -61,7 +61,7 @@ pub fn ends(fabric: &Fabric<'_>, evidence: &Evidence) -> Vec<End> {
         let port = view.and_then(|view| view.patch_port());
         let shown = view.and_then(|view| view.picture.vlan_ports.get(&network.id)).filter(|_| port.is_some());
         let is_ready = matches!((&vlan, shown), (Some(Ok(vlan)), Some(shown)) if vlan.place == shown.place);
-        End { host: host.id, vlan, is_ready, is_active: port.is_some_and(|port| port.uses_patch()) }
+        End { host: host.id, vlan, is_ready, is_active: view.is_some_and(|view| view.uses_patch()) }
     };
     fabric.gateways().map(end).collect()
 }

@@ -24,11 +24,11 @@ impl Reconciler {
             self.pools.take_report_outcome(&self.context, *pool, &outcome, now);
         } else if let Operation::RecordPoolReport { pool, report, .. } = operation {
             self.pools.take_trust_outcome(&self.context, *pool, *report, &outcome, now);
-        } else if let Operation::ForgetNetwork { .. } | Operation::LimitBfd { .. } = operation {
+        } else if let Operation::LimitBfd { .. } = operation {
             // It is proposed again later if necessary.
-        } else if let Some((host, report)) = report(operation) {
+        } else if let Some(report) = Report::of(operation) {
             if outcome != ProposalOutcome::Applied {
-                self.outbox.proposals.pause_report(host, report, &self.context.settings, now);
+                self.outbox.proposals.hold_report(report, now + self.context.settings.pause(2));
             }
         } else if is_question(operation) {
             let hosts = self.outbox.proposals.take_question();
@@ -62,11 +62,13 @@ impl Reconciler {
         if expired.topology {
             self.planning.schedule(now);
         }
-        for (host, report) in expired.reports {
+        for report in expired.reports {
             match report {
-                Report::End => self.lanes.invalidate(Stale::Networks(host, Scope::All)),
-                Report::Uplinks | Report::ProtectedPorts | Report::Guard => {
-                    self.outbox.report_abilities(&self.context, &self.lanes, host, now)
+                // Each step looks for released networks.
+                Report::Release(_) => {}
+                Report::End(host) => self.lanes.invalidate(Stale::Networks(host, Scope::All)),
+                Report::Uplinks(host) | Report::ProtectedPorts(host) | Report::Guard(host) => {
+                    self.outbox.report_abilities(&self.context, host, self.lanes.picture(host), now)
                 }
             }
         }
@@ -79,21 +81,6 @@ impl Reconciler {
                 changes: BTreeMap::new(),
             }));
         }
-    }
-}
-
-/// What an operation reports to the log about a host.
-fn report(operation: &Operation) -> Option<(HostId, Report)> {
-    if let Operation::ForgetHost { host, .. } = operation {
-        Some((*host, Report::End))
-    } else if let Operation::RecordUplinks { host, .. } = operation {
-        Some((*host, Report::Uplinks))
-    } else if let Operation::RecordProtectedPorts { host, .. } = operation {
-        Some((*host, Report::ProtectedPorts))
-    } else if let Operation::RecordGuard { host, .. } = operation {
-        Some((*host, Report::Guard))
-    } else {
-        None
     }
 }
 

@@ -7,17 +7,29 @@ use asterism_model::{NetworkState, PrivateNetwork};
 use super::{
     Reconciler,
     base::Action,
-    bonds::{keep_members, keep_used, protect},
-    cleanup::Removal,
+    bonds::{keep_members, keep_used},
     hosts::{Phase, Postponed, Stale, layouts},
     readdressing::keep_addresses,
+    removal::Removal,
 };
 use crate::{Tick, diff::diff_within, scope::Scope};
 
 impl Reconciler {
     /// Compares all hosts that are due. What one lane sends or gives up may make another one due.
     pub(super) fn step_lanes(&mut self, now: Tick) {
-        let Self { context, lanes, withholding, steering, ipsec, pools, planning, outbox, .. } = self;
+        let Self {
+            context,
+            lanes,
+            duplicates,
+            withholding,
+            bonds,
+            flushes,
+            ipsec,
+            pools,
+            planning,
+            outbox,
+            ..
+        } = self;
         let state = &*context.state;
         let targets = LazyCell::new(|| context.targets());
         while let Some((host, mut scope)) = lanes.take_due() {
@@ -27,32 +39,31 @@ impl Reconciler {
             let mut target = targets.part(host, networks(state, &scope).into_iter());
             let leaving = keep_used(lanes, &targets, &picture, &mut target);
             let mut withheld = withholding.withhold(lanes, host, &mut target);
-            let mut steered = steering.steer(&mut target);
-            let open = protect(lanes, &picture, &mut target, &mut steered);
-            lanes.note_open(host, &scope, open);
+            let orders = bonds.orders(lanes, &picture, &target, &leaving);
+            let steered = bonds.change_target(lanes, &picture, &scope, &orders, &mut target);
             withheld.extend(ipsec.add_carriers(lanes, &targets, &picture, &mut scope, &mut target));
 
             // The changes that lead there, without those that must wait.
             let mut found = diff_within(&scope, &target, &picture);
             let accepts_changes = |peer| lanes.accepts_changes(peer);
             let readdressing = keep_addresses(state, accepts_changes, &picture, &leaving, &mut found.diff);
-            let Some(lane) = lanes.get_mut(host) else { continue };
-            lane.suspects_mut().leave(&picture, &target, &mut found);
+            bonds.change_diff(&picture, &orders, &mut found, now);
             if found.diff.is_empty() {
                 found.scope = Scope::none();
             }
+            flushes.send(lanes, &scope, &picture, &mut found, now);
 
             // One transaction for all of them.
+            let Some(lane) = lanes.get_mut(host) else { continue };
             let Phase::Ready { fence: stored } = *lane.phase() else { continue };
-            lane.flushes_mut().send(&scope, &picture, &mut found);
             let postponed = Postponed { withheld, leaving, readdressing, steered };
-            let is_news = lane.note(&scope, postponed, found.conflicts, now);
+            let is_news = lane.record_comparison(&scope, postponed, found.conflicts, now);
             if is_news || found.diff.is_empty() && planning.waits_for_links() {
                 planning.schedule(now + context.settings.plan_delay);
             }
             lane.set_agenda(found.scope);
             if found.diff.is_empty() {
-                if (Removal { state, lanes, pools }).has_left(host, now) {
+                if (Removal { state, lanes, duplicates, pools }).has_left(host, now) {
                     outbox.propose_end(context, host, now);
                 }
             } else {

@@ -4,65 +4,74 @@
 //! serves one leadership. It is created when the leader's epoch is applied, and dropped when the leader is
 //! replaced. It runs unchanged in the daemon, in simulations, and when a recorded leadership is replayed.
 //!
-//! Each host has a lane with at most one transaction in progress. Lanes depend on each other in two places
-//! only: [`crate::loop_guard`] withholds ports that might close a loop, and the plan uses the evidence of all
-//! hosts.
+//! [`Reconciler`] passes each event to its parts. A part owns its state, reports what it [waits](Wait) for, and
+//! imports only from the parts above it in this table. `tests/layers.rs` checks that.
 //!
-//! [`Reconciler`] passes each event to its parts. Each part owns its state, and gets the other parts that it
-//! needs as arguments.
+//! | module | job |
+//! |---|---|
+//! | `base` | events and actions, the replicated state, proposals |
+//! | `hosts` | a lane for each host: session, picture, fence, one transaction at a time |
+//! | `planning` | when to plan, and with which evidence |
+//! | `overload` | slower BFD for a switch that does not keep up |
+//! | `loops` | withholds tunnels that might close a loop |
+//! | `ipsec` | carriers: repair and new keys |
+//! | `readdressing` | new addresses at both ends of a tunnel together |
+//! | `bonds` | why a bond moves |
+//! | `flush` | why a port is flushed |
+//! | `pools` | a lane for each XCP-ng pool |
+//! | `removal` | when a host or network leaves the state |
+//!
+//! The other files are methods of [`Reconciler`]. `compare.rs` builds each transaction.
 
 mod answers;
 mod base;
 mod bonds;
-mod cleanup;
 mod compare;
 mod flush;
 mod hosts;
 mod ipsec;
 mod loops;
-mod observers;
 mod overload;
 mod planning;
 mod pools;
 mod readdressing;
+mod removal;
 mod status;
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
-use asterism_model::{ClusterId, Fence, HostId, NetworkState, ObservedHost, Outcome};
+use asterism_model::{ClusterId, Fence, HostId, NetworkState, ObservedHost, Operation, Outcome};
 
 use self::{
     base::{Context, Leadership, Outbox, Report},
-    bonds::Steering,
-    cleanup::{Releases, Removal},
-    hosts::{
-        HostAccess, Lane, Lanes, Stale, await_inheritance, find_duplicate, forget_duplicates, mark,
-        test_duplicate,
-    },
+    bonds::Bonds,
+    flush::Flushes,
+    hosts::{Duplicates, HostAccess, Lane, Lanes, Seen, Stale, find_suspects},
     ipsec::Ipsec,
     loops::Withholding,
-    observers::{Seen, Task},
-    planning::Planning,
+    overload::Overload,
+    planning::{Planning, needs_tunnels_of},
     pools::Pools,
+    removal::Removal,
 };
-use crate::{Settings, Tick};
+use crate::{Picture, Settings, Tick, evidence::Arrival, timing};
 
-pub use base::{Action, ClaimOutcome, Event, ProposalOutcome};
-pub use hosts::{Phase, Postponed};
-pub use status::LaneStatus;
+pub use base::{Action, ClaimOutcome, Event, ProposalOutcome, Wait};
+pub use hosts::{LaneStatus, Phase, Postponed};
 
 /// The state machine; see the module's documentation.
 pub struct Reconciler {
     context: Context,
     lanes: Lanes,
     withholding: Withholding,
-    steering: Steering,
+    duplicates: Duplicates,
+    bonds: Bonds,
+    flushes: Flushes,
     ipsec: Ipsec,
     pools: Pools,
-    releases: Releases,
+    overload: Overload,
     planning: Planning,
     outbox: Outbox,
-    tasks: Vec<Box<dyn Task>>,
 }
 
 impl Reconciler {
@@ -78,13 +87,14 @@ impl Reconciler {
             context: Context::new(settings, Leadership { cluster, epoch }, now),
             lanes: Lanes::default(),
             withholding: Withholding::default(),
-            steering: Steering::default(),
+            duplicates: Duplicates::default(),
+            bonds: Bonds::default(),
+            flushes: Flushes::default(),
             ipsec: Ipsec::default(),
             pools: Pools::default(),
-            releases: Releases::default(),
+            overload: Overload::default(),
             planning: Planning::default(),
             outbox: Outbox::default(),
-            tasks: observers::tasks(),
         };
         reconciler.handle(Event::State(state), now);
         reconciler
@@ -97,16 +107,7 @@ impl Reconciler {
         }
         match event {
             Event::State(state) => self.take_state(state, now),
-            Event::Picture { host, picture } => {
-                let blocked = find_duplicate(&self.context, &mut self.lanes, host, &picture);
-                if let Some(twin) = blocked.filter(|twin| *twin != host) {
-                    self.take_picture(twin, Arc::clone(&picture), now);
-                }
-                self.take_picture(host, picture, now);
-                if blocked.is_some() {
-                    self.planning.schedule(now);
-                }
-            }
+            Event::Picture { host, picture } => self.take_picture(host, picture, now),
             Event::SessionLost { host, why } => self.lose_session(host, why, now),
             Event::Claimed { host, fence, outcome } => self.take_claim(host, fence, outcome, now),
             Event::Transacted { host, fence, outcome } => self.take_outcome(host, fence, outcome, now),
@@ -128,9 +129,8 @@ impl Reconciler {
             return;
         }
         self.expire(now);
-        for task in &mut self.tasks {
-            task.step(&self.context, &mut self.lanes, &mut self.outbox, now);
-        }
+        self.flushes.step(&self.context, &mut self.lanes, now);
+        self.overload.step(&self.context, &self.lanes, &mut self.outbox, now);
         if !self.context.is_held() {
             self.step(now);
         }
@@ -150,40 +150,54 @@ impl Reconciler {
         let lanes = self.lanes.iter().filter(|(host, lane)| self.expires(**host, lane));
         let lanes = lanes.filter_map(|(_, lane)| lane.phase().deadline());
         let plan = self.planning.deadline().filter(|_| !self.outbox.proposals.awaits_topology());
-        let removals =
-            Removal { state: &self.context.state, lanes: &self.lanes, pools: &self.pools }.deadlines();
-        let changes = removals
-            .filter(|(host, ..)| !self.outbox.proposals.has_report(*host, Report::End))
-            .map(|(_, at, reason)| (at, reason))
-            .chain(self.releases.deadlines())
-            .chain(self.steering.deadline())
-            .chain(self.ipsec.repairs.deadline())
-            .chain(self.ipsec.rotation.deadline());
+        let pools = self.pools.iter().flat_map(|(_, lane)| lane.deadlines());
+        let steering = self.bonds.steering.deadline().filter(|_| !self.context.is_held());
+        let others = self.timed_waits().filter_map(|wait| Some((wait.until?, wait.what)));
         lanes
+            .chain(pools)
             .chain(plan)
-            .chain(changes.filter(|_| !self.context.is_held()))
             .chain(self.outbox.proposals.deadlines())
-            .chain(self.pools.iter().flat_map(|(_, lane)| lane.deadlines()))
-            .chain(self.lanes.values().filter_map(|lane| lane.recall().deadline()))
-            .chain(self.lanes.values().filter_map(|lane| lane.suspects().deadline()))
-            .chain(self.tasks.iter().filter_map(|task| task.deadline(&self.lanes)))
+            .chain(steering)
+            .chain(others)
             .min()
+    }
+
+    /// What the parts wait for. Lanes and the plan have their own status.
+    pub fn waits(&self) -> Vec<Wait> {
+        let steering = self.bonds.steering.waits().filter(|_| !self.context.is_held());
+        self.timed_waits().chain(steering).chain(self.flushes.waiting_jobs()).collect()
+    }
+
+    /// The waits that are read after each event. Steering may have one for each bond, and keeps its own deadline.
+    fn timed_waits(&self) -> impl Iterator<Item = Wait> {
+        let Self { context, lanes, duplicates, pools, ipsec, outbox, .. } = self;
+        let is_proposed = |host| outbox.proposals.has_report(Report::End(host));
+        let removals = Removal { state: &context.state, lanes, duplicates, pools }.waits();
+        let removals = removals.filter(move |wait| !wait.host.is_some_and(is_proposed));
+        let writes = removals.chain(ipsec.repairs.waits()).chain(ipsec.rotation.waits());
+        let others = lanes.assumptions().chain(self.flushes.waiting_triggers()).chain(self.overload.waits());
+        others.chain(writes.filter(|_| !context.is_held()))
     }
 
     /// Changes hosts and pools, and reports what has left them.
     fn step(&mut self, now: Tick) {
         self.ipsec.repairs.step(&mut self.lanes, now);
-        self.steering.step(&self.context, &mut self.lanes, now);
+        self.bonds.steering.step(&self.context, &mut self.lanes, now);
         self.step_lanes(now);
         if self.ipsec.rotation.step(&mut self.lanes, &self.ipsec.repairs, now) {
             self.step_lanes(now);
         }
-        let Self { context, lanes, pools, releases, outbox, .. } = self;
+        let Self { context, lanes, duplicates, pools, outbox, .. } = self;
         pools.step(context, outbox, lanes, now);
-        for host in (Removal { state: &context.state, lanes, pools }).due(now) {
-            outbox.propose_end(context, host, now);
+        let removal = Removal { state: &context.state, lanes, duplicates, pools };
+        removal.due(now).for_each(|host| outbox.propose_end(context, host, now));
+        for network in removal.released() {
+            outbox.report(
+                context,
+                Operation::ForgetNetwork { network, epoch: context.leadership.epoch },
+                now,
+            );
         }
-        releases.step(context, outbox, lanes, pools, now);
     }
 
     fn take_state(&mut self, state: Arc<NetworkState>, now: Tick) {
@@ -196,16 +210,18 @@ impl Reconciler {
         self.outbox.proposals.see_state(state.revision());
         let affected = self.context.update(state);
         self.match_lanes(now);
-        let Self { context, lanes, withholding, steering, pools, outbox, .. } = self;
+        let Self { context, lanes, withholding, bonds, pools, outbox, .. } = self;
         withholding.follow_addresses(lanes, &before, &context.state);
         pools.match_state(context, outbox, now);
         pools.follow_trust(context, outbox, &before, now);
         let Some(affected) = affected else { return };
-        self.tasks.iter_mut().for_each(|task| task.follow_state(context, &before, now));
-        steering.reconsider_turns(now);
+        self.flushes.follow_state(&context.state);
+        self.overload.follow_state(&before, &context.state, now);
+        outbox.proposals.drop_reports(&context.state);
+        bonds.steering.reconsider_moves(now);
         for (host, scope) in affected {
             if lanes.answers(host) {
-                steering.reconsider(context, host, &scope, now);
+                bonds.steering.reconsider(context, host, &scope, now);
             }
             lanes.invalidate(Stale::Networks(host, scope));
         }
@@ -215,7 +231,7 @@ impl Reconciler {
             if has_new_keys {
                 lanes.invalidate(Stale::Carriers(host));
             }
-            outbox.report_abilities(context, lanes, host, now);
+            outbox.report_abilities(context, host, lanes.picture(host), now);
         }
     }
 
@@ -223,9 +239,9 @@ impl Reconciler {
     fn match_lanes(&mut self, now: Tick) {
         let state = Arc::clone(&self.context.state);
         for host in self.lanes.hosts().into_iter().filter(|host| !state.hosts().contains_key(host)) {
-            self.forget_twins(host, now);
+            self.forget_duplicates(host, now);
             self.lanes.remove(host);
-            self.outbox.proposals.drop_reports(host);
+            self.bonds.lose_host(host, now);
             self.withholding.forget(&mut self.lanes, host);
             self.outbox.push(Action::Disconnect { host });
         }
@@ -235,7 +251,7 @@ impl Reconciler {
                 if !lane.follow_record(host, access) {
                     continue;
                 }
-                self.forget_twins(host.id, now);
+                self.forget_duplicates(host.id, now);
                 self.reconnect(host.id, "its address or certificate changed", now);
             } else {
                 self.lanes.insert(host.id, Lane::new(access.clone(), now));
@@ -244,9 +260,9 @@ impl Reconciler {
         }
     }
 
-    fn forget_twins(&mut self, host: HostId, now: Tick) {
-        for twin in forget_duplicates(&mut self.lanes, host) {
-            self.reconnect(twin, "the host with the same Open vSwitch has changed", now);
+    fn forget_duplicates(&mut self, host: HostId, now: Tick) {
+        for duplicate in self.duplicates.forget(host) {
+            self.reconnect(duplicate, "the host with the same Open vSwitch has changed", now);
         }
     }
 
@@ -257,26 +273,50 @@ impl Reconciler {
         self.outbox.push(Action::Connect { host, endpoint: lane.reconnect() });
     }
 
-    fn take_picture(&mut self, host: HostId, picture: Arc<ObservedHost>, now: Tick) {
-        let Self { context, lanes, .. } = self;
-        let picture = mark(context, lanes, host, picture, now);
-        let Some(lane) = lanes.get_mut(host) else { return };
-        let (before, has_connected) = (lane.picture().cloned(), !lane.evidence().answers());
-        let has_new_evidence = lane.observe(picture, context.leadership, now);
-        if let Some(picture) = lane.picture() {
-            context.losses.observe(&context.state, context.leadership, host, picture);
+    fn take_picture(&mut self, host: HostId, shown: Arc<ObservedHost>, now: Tick) {
+        if let Some((duplicate, why)) = self.duplicates.find(&self.context, &self.lanes, host, &shown)
+            && let Some(lane) = self.lanes.get_mut(duplicate)
+            && lane.block_duplicate(why, now)
+        {
+            self.withholding.learn(&mut self.lanes, duplicate, &self.context.state);
+            self.lose_host(duplicate, now);
         }
-        let seen = Seen { host, before: before.as_deref(), has_connected, has_new_evidence, now };
-        self.notify(|observer, context, lanes| observer.observe(context, lanes, seen));
+        let Self { context, lanes, .. } = self;
+        let suspects = find_suspects(context, lanes, host, &shown, now);
+        let Some(lane) = lanes.get_mut(host).filter(|_| !self.duplicates.contains(host)) else { return };
+        let (before, is_new_session) = (lane.picture().cloned(), !lane.evidence().answers());
+        let before = before.as_deref();
+        let arrival = Arrival { state: &context.state, is_new_session, suspects, now };
+        let picture = &Arc::new(Picture::after(before, shown, &arrival));
+        let has_new_evidence = lane.observe(Arc::clone(picture), context.leadership, now);
+        let changed = &before.map_or(Vec::new(), |before| picture.tunnels().changed_since(before.tunnels()));
+        let seen = Seen { host, before, picture, changed, is_new_session, has_new_evidence, now };
+
+        context.losses.observe(&context.state, context.leadership, host, picture);
+        self.outbox.report_abilities(context, host, Some(picture), now);
+        self.planning.observe(context, seen);
+        self.overload.observe(context, lanes, seen);
+        self.withholding.observe(context, lanes, seen);
+        self.ipsec.repairs.observe(context, lanes, seen);
+        self.bonds.steering.observe(context, seen);
+        self.flushes.observe(&context.state, lanes, seen);
+        self.pools.follow_host(context, host, now);
         self.follow(host, now);
     }
 
     fn lose_session(&mut self, host: HostId, why: String, now: Tick) {
-        let Some(lane) = self.lanes.get_mut(host) else { return };
-        if lane.lose_session(why, now) {
-            self.notify(|observer, context, lanes| observer.lose_host(context, lanes, host, now));
-            self.lanes.invalidate(Stale::KeptFor(host));
+        if self.lanes.get_mut(host).is_some_and(|lane| lane.lose_session(why, now)) {
+            self.lose_host(host, now);
         }
+    }
+
+    /// The leader can no longer read and write a host's rows.
+    fn lose_host(&mut self, host: HostId, now: Tick) {
+        self.planning.schedule(now);
+        self.withholding.reconsider(&mut self.lanes);
+        self.bonds.lose_host(host, now);
+        self.pools.follow_host(&self.context, host, now);
+        self.lanes.invalidate(Stale::KeptFor(host));
     }
 
     fn take_claim(&mut self, host: HostId, fence: Fence, outcome: ClaimOutcome, now: Tick) {
@@ -285,6 +325,7 @@ impl Reconciler {
         match lane.take_claim(fence, outcome, &self.context.settings, now) {
             Ok(()) => {
                 if lane.evidence().blocked != before {
+                    self.bonds.lose_host(host, now);
                     self.planning.schedule(now);
                 }
                 self.follow(host, now);
@@ -298,15 +339,21 @@ impl Reconciler {
 
     fn take_outcome(&mut self, host: HostId, fence: Fence, outcome: Outcome, now: Tick) {
         let Some(lane) = self.lanes.get_mut(host) else { return };
+        if outcome == Outcome::Applied && lane.is_in_flight(fence) {
+            self.flushes.confirm(host);
+        }
         lane.take_outcome(fence, outcome, self.context.leadership, &self.context.settings, now);
         self.follow(host, now);
     }
 
     /// Updates everything that depends on a host after an event from it.
     fn follow(&mut self, host: HostId, now: Tick) {
-        test_duplicate(&self.context.state, &mut self.lanes, host, now);
-        if let Some(lane) = self.lanes.get_mut(host) {
-            await_inheritance(&self.context, lane, now);
+        let Self { context, lanes, duplicates, .. } = self;
+        let must_wait = lanes.get(host).filter(|lane| lane.is_ready()).is_some_and(|lane| {
+            duplicates.needs_claim(&context.state, lanes, host) || needs_tunnels_of(context, lane, now)
+        });
+        if must_wait && let Some(lane) = lanes.get_mut(host) {
+            lane.unclaim(now + timing::RECLAIM);
         }
         self.withholding.learn(&mut self.lanes, host, &self.context.state);
         self.lanes.invalidate(Stale::KeptFor(host));
@@ -324,11 +371,11 @@ impl Reconciler {
         for host in due {
             self.expire_lane(host, now);
         }
-        let overdue = self.lanes.iter().filter_map(|(host, lane)| {
-            Some((*host, lane.recall().overdue(now).or_else(|| lane.suspects().overdue(now))?))
-        });
-        for (host, picture) in overdue.collect::<Vec<_>>() {
-            self.take_picture(host, picture, now);
+        // The same picture means something else when an assumption has ended.
+        let ended = self.lanes.assumptions().filter(|wait| wait.until <= Some(now));
+        for host in BTreeSet::from_iter(ended.filter_map(|wait| wait.host)) {
+            let Some(picture) = self.lanes.picture(host) else { continue };
+            self.take_picture(host, Arc::clone(picture.shown()), now);
         }
         self.expire_proposals(now);
         self.pools.expire(&self.context.settings, now);

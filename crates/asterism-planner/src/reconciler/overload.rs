@@ -2,103 +2,72 @@
 //!
 //! Such a switch misses packets. Its tunnels then fail and return, and each of these false alarms stops
 //! traffic for longer than the switch had paused. A single bad path looks the same, so most peers must agree.
+//! Both ends see each alarm; it counts against the one that has trouble with more peers.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use asterism_model::{BfdState, Host, HostId, NetworkId, NetworkState, Operation};
+use asterism_model::{HostId, NetworkState, Operation};
 
 use super::{
-    base::{Action, Context, Outbox},
-    hosts::Lanes,
-    observers::{Observer, Seen, Task},
+    base::{Action, Context, Outbox, Wait},
+    hosts::{Lanes, Seen},
 };
-use crate::{Picture, Tick, timing};
+use crate::{Tick, evidence::TunnelEvidence, timing};
 
-/// The values of [`Host::min_bfd_ms`]. The first one slows only networks with fast detection.
+/// The values of [`asterism_model::Host::min_bfd_ms`]. The first one slows only networks with fast detection.
 const STEPS_MS: [u32; 4] = [100, 300, 1000, 3000];
 /// This many false alarms within [`timing::ALARM_WINDOW`] make a path unstable.
 const ALARMS: usize = 4;
 
 #[derive(Default)]
 pub struct Overload {
-    /// By host: the tunnels that have just failed, and when.
-    down: BTreeMap<HostId, BTreeMap<(NetworkId, HostId), Tick>>,
     /// By host and peer: when the last false alarms ended, oldest first.
     alarms: BTreeMap<HostId, BTreeMap<HostId, VecDeque<Tick>>>,
     /// The hosts with a new alarm.
-    due: Vec<HostId>,
+    due: BTreeSet<HostId>,
     /// When each slowed host tries a shorter interval.
     retries: BTreeMap<HostId, Tick>,
 }
 
-impl Observer for Overload {
-    fn observe(&mut self, _: &Context, lanes: &mut Lanes, Seen { host, before, now, .. }: Seen<'_>) {
-        let (Some(before), Some(picture)) = (before, lanes.picture(host)) else { return };
-        let down = self.down.entry(host).or_default();
-        down.retain(|_, since| now.since(*since) <= timing::FALSE_ALARM);
-        for (network, peer, _) in picture.tunnels().filter(|(.., state)| *state == BfdState::Down) {
-            // A move removes the far end of some tunnels for a moment.
-            let has_far_end =
-                || lanes.picture(peer).is_some_and(|it| it.tunnels_of(network).any(|(far, _)| far == host));
-            if lanes.answers(peer) && is_up(before, network, peer) && has_far_end() {
-                down.insert((network, peer), now);
-            }
-        }
-        for ((_, peer), since) in down.extract_if(.., |(network, peer), _| is_up(picture, *network, *peer)) {
-            for (one, other) in [(host, peer), (peer, host)] {
+impl Overload {
+    pub fn observe(&mut self, context: &Context, lanes: &Lanes, seen @ Seen { host, now, .. }: Seen<'_>) {
+        let returned = seen.changed.iter().filter(|[before, after]| before.is_down() && after.lives());
+        for [down, _] in returned.filter(|[down, _]| is_false_alarm(context, lanes, host, down, now)) {
+            for (one, other) in [(host, down.peer), (down.peer, host)] {
                 let alarms = self.alarms.entry(one).or_default().entry(other).or_default();
                 // Both ends and all networks report the same pause.
-                if alarms.back().is_none_or(|last| *last < since) {
+                if alarms.back().is_none_or(|last| *last < down.since) {
                     alarms.push_back(now);
                     alarms.drain(..alarms.len().saturating_sub(ALARMS));
-                    self.due.push(one);
+                    self.due.insert(one);
                 }
             }
         }
     }
-}
 
-impl Task for Overload {
-    /// Its deadlines are minutes away.
-    fn has_pending_steps(&self, _: &Lanes) -> bool {
-        false
-    }
-
-    fn follow_state(&mut self, context: &Context, before: &NetworkState, now: Tick) {
-        let state = &*context.state;
-        // New addresses, keys and shapes interrupt tunnels too, and a new limit needs new evidence.
-        if (before.hosts(), before.networks(), before.tunnel_secret())
-            == (state.hosts(), state.networks(), state.tunnel_secret())
-        {
-            return;
+    pub fn follow_state(&mut self, before: &NetworkState, state: &NetworkState, now: Tick) {
+        let limit = |state: &NetworkState, host| state.hosts().get(host).map(|host| host.min_bfd_ms);
+        let hosts = before.hosts().keys().chain(state.hosts().keys());
+        for host in hosts.filter(|host| limit(before, *host) != limit(state, *host)) {
+            // A new limit needs new evidence.
+            self.forget_alarms(*host);
+            match limit(state, host) {
+                Some(1..) => self.retries.insert(*host, now + timing::OVERLOAD_RETRY),
+                Some(0) | None => self.retries.remove(host),
+            };
         }
-        let retry = |host: &Host| {
-            let is_same = before.hosts().get(&host.id).is_some_and(|it| it.min_bfd_ms == host.min_bfd_ms);
-            (
-                host.id,
-                self.retries
-                    .get(&host.id)
-                    .copied()
-                    .filter(|_| is_same)
-                    .unwrap_or(now + timing::OVERLOAD_RETRY),
-            )
-        };
-        let retries = state.hosts().values().filter(|host| host.min_bfd_ms > 0).map(retry).collect();
-        *self = Self { retries, ..Self::default() };
     }
 
-    fn step(&mut self, context: &Context, lanes: &mut Lanes, outbox: &mut Outbox, now: Tick) {
+    pub fn step(&mut self, context: &Context, lanes: &Lanes, outbox: &mut Outbox, now: Tick) {
         let mut limits = BTreeMap::new();
         for (host, at) in self.retries.iter_mut().filter(|(_, at)| **at <= now) {
             *at = now + timing::OVERLOAD_RETRY;
             let current = context.state.hosts().get(host).map_or(0, |host| host.min_bfd_ms);
             let has_effect = |ms| ms > STEPS_MS[0] || context.budget.host(*host).sessions.fast > 0;
-            limits.insert(
-                *host,
-                STEPS_MS.into_iter().rfind(|ms| *ms < current && has_effect(*ms)).unwrap_or(0),
-            );
+            let shorter = STEPS_MS.into_iter().rfind(|ms| *ms < current && has_effect(*ms));
+            limits.insert(*host, shorter.unwrap_or(0));
         }
-        while let Some(host) = self.due.pop() {
+        while let Some(host) = self.due.pop_first() {
             if self.is_overloaded(lanes, host, now)
                 && let Some(current) = context.budget.host(host).shortest_ms()
             {
@@ -107,7 +76,7 @@ impl Task for Overload {
         }
         for (host, min_ms) in limits {
             // If the proposal is lost, further alarms repeat it.
-            self.alarms.remove(&host);
+            self.forget_alarms(host);
             let operation = Operation::LimitBfd { host, epoch: context.leadership.epoch, min_ms };
             if !context.is_held() && context.state.check_open(&operation).is_ok() {
                 outbox.push(Action::Propose(operation));
@@ -115,30 +84,54 @@ impl Task for Overload {
         }
     }
 
-    fn deadline(&self, _: &Lanes) -> Option<(Tick, &'static str)> {
-        self.retries.values().min().map(|at| (*at, "faster BFD on a host that was overloaded"))
+    pub fn waits(&self) -> impl Iterator<Item = Wait> {
+        self.retries.iter().map(|(host, at)| Wait::new("the next try of faster BFD", *at).at(*host))
     }
-}
 
-impl Overload {
+    fn forget_alarms(&mut self, host: HostId) {
+        for peer in self.alarms.remove(&host).unwrap_or_default().into_keys() {
+            self.alarms.entry(peer).or_default().remove(&host);
+        }
+    }
+
     fn is_overloaded(&self, lanes: &Lanes, host: HostId, now: Tick) -> bool {
-        let (Some(alarms), Some(lane)) = (self.alarms.get(&host), lanes.get(host)) else { return false };
-        let unstable =
-            alarms.values().filter(|ends| ends.len() == ALARMS && now.since(ends[0]) <= timing::ALARM_WINDOW);
-        unstable.count() * 2 > lane.evidence().paths.keys().filter(|peer| lanes.answers(**peer)).count()
+        let is_most = |count: usize, host| {
+            let peers = lanes.get(host).into_iter().flat_map(|lane| lane.evidence().paths.keys());
+            count * 2 > peers.filter(|peer| lanes.answers(**peer)).count()
+        };
+        // The other peers may not have reported the last alarm yet.
+        let troubled = |host| self.peers_with(ALARMS - 1, host, now).count();
+        let own = troubled(host);
+        let is_to_blame = |peer| troubled(peer) > own && is_most(troubled(peer), peer);
+        is_most(self.peers_with(ALARMS, host, now).filter(|peer| !is_to_blame(*peer)).count(), host)
+    }
+
+    /// The peers with which a host had at least so many recent false alarms.
+    fn peers_with(&self, alarms: usize, host: HostId, now: Tick) -> impl Iterator<Item = HostId> {
+        let is_recent = move |end: &&Tick| now.since(**end) <= timing::ALARM_WINDOW;
+        let peers = self.alarms.get(&host).into_iter().flatten();
+        peers.filter(move |(_, ends)| ends.iter().filter(is_recent).count() >= alarms).map(|(peer, _)| *peer)
     }
 }
 
-fn is_up(picture: &Picture, network: NetworkId, peer: HostId) -> bool {
-    picture
-        .tunnels_of(network)
-        .any(|(other, state)| other == peer && matches!(state, BfdState::Up | BfdState::Drained))
+/// Whether a tunnel was down briefly and by itself. New ports, addresses and keys interrupt it too.
+fn is_false_alarm(context: &Context, lanes: &Lanes, host: HostId, down: &TunnelEvidence, now: Tick) -> bool {
+    let is_unchanged = |near, far| {
+        let end = lanes.view(down.network, near).and_then(|view| view.evidence(far));
+        let rekeyed = lanes.get(near).and_then(|lane| lane.evidence().agreeing_since);
+        end.is_some_and(|end| end.configured < down.since)
+            && rekeyed.is_none_or(|since| since + context.settings.timeouts.agreement < now)
+    };
+    now.since(down.since) <= timing::FALSE_ALARM
+        && is_unchanged(host, down.peer)
+        && is_unchanged(down.peer, host)
 }
 
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
 
+    use asterism_model::NetworkId;
     use asterism_testkit::World;
 
     use super::*;
@@ -153,6 +146,7 @@ mod tests {
         world.settle();
         world.operate("network n p resilience=dual");
         world.settle();
+        world.pass(Duration::from_secs(1));
         world
     }
 
@@ -183,6 +177,25 @@ mod tests {
             assert_eq!(tunnel.bfd.get("min_rx"), Some(interval));
             world.pass(timing::OVERLOAD_RETRY);
         }
+    }
+
+    #[test]
+    fn with_single_resilience_only_the_busy_host_is_slowed_down() {
+        for (busy, limits) in [(HostId(1), [300, 0, 0]), (LEAF, [0, 0, 300])] {
+            let mut world = world(4);
+            world.operate("update n resilience=single");
+            world.settle();
+            assert_eq!(flap(&mut world, [500, 2000], |world, is_cut| world.set_cut(busy, is_cut)), limits);
+        }
+    }
+
+    #[test]
+    fn alarms_outlast_changes_of_networks() {
+        let cut = |world: &mut World, is_cut| {
+            world.operate(if is_cut { "network other p" } else { "delete other" });
+            cut_leaf(world, is_cut);
+        };
+        assert_eq!(flap(&mut world(4), [500, 2000], cut), [0, 0, 300]);
     }
 
     #[test]

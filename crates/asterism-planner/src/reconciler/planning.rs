@@ -6,10 +6,11 @@ use asterism_model::{Cause, HostId, NetworkId, NetworkState, Operation};
 
 use super::{
     base::{Action, Context, Outbox, first_changes},
-    hosts::{Lane, Lanes, Phase, Postponed},
-    observers::{Observer, Seen},
+    hosts::{Lane, Lanes, Phase, Postponed, Seen},
 };
-use crate::{Evidence, Finding, Plan, Tick, plan::plan, scope::Scope};
+use crate::{
+    Evidence, Finding, Plan, SessionEvidence, Tick, plan::plan, scope::Scope, succession::awaits_inheritance,
+};
 
 #[derive(Default)]
 pub struct Planning {
@@ -23,19 +24,13 @@ pub struct Planning {
     plan: Option<Plan>,
 }
 
-impl Observer for Planning {
-    fn observe(&mut self, context: &Context, _: &mut Lanes, seen: Seen<'_>) {
+impl Planning {
+    pub fn observe(&mut self, context: &Context, seen: Seen<'_>) {
         if seen.has_new_evidence || self.waits_for_links() {
             self.schedule(seen.now + context.settings.plan_delay);
         }
     }
 
-    fn lose_host(&mut self, _: &Context, _: &mut Lanes, _: HostId, now: Tick) {
-        self.schedule(now);
-    }
-}
-
-impl Planning {
     pub fn follow_state(&mut self, before: &NetworkState, state: &NetworkState, now: Tick) {
         if state.revision() != before.revision() || self.plan.is_none() {
             self.schedule(now);
@@ -117,6 +112,15 @@ impl Planning {
     }
 }
 
+/// Whether the first write to a host must wait until a plan has read the centers from its tunnels. The write
+/// would remove these tunnels, since a network without centers has none.
+pub fn needs_tunnels_of(context: &Context, lane: &Lane, now: Tick) -> bool {
+    let SessionEvidence::Up { since } = lane.evidence().session else { return false };
+    // The planner waits half of this time for other hosts.
+    let is_new = now < since + context.settings.timeouts.contact * 2;
+    is_new && lane.picture().is_some_and(|picture| awaits_inheritance(&context.state, picture))
+}
+
 /// The networks in which the host does not have everything yet that it can have.
 fn unsettled(lanes: &Lanes, lane: &Lane) -> Scope {
     let mut scope = match &lane.phase() {
@@ -132,7 +136,7 @@ fn unsettled(lanes: &Lanes, lane: &Lane) -> Scope {
     };
     let Postponed { leaving, steered, .. } = lane.postponed();
     scope.extend(Scope::Networks(leaving.keys().chain(steered.keys()).copied().collect()));
-    scope.extend(Scope::Networks(lanes.waits(lane).collect()));
+    scope.extend(Scope::Networks(lanes.postponed_networks(lane).collect()));
     scope
 }
 

@@ -9,19 +9,19 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use asterism_model::{
-    BfdState, HostDiff, HostId, NetworkId, NetworkState, ObservedBridge, ObservedHost, ObservedInterface,
-    RowUuid, target::is_carrier_network,
+    HostDiff, HostId, NetworkId, NetworkState, ObservedBridge, ObservedHost, ObservedInterface, RowUuid,
+    target::is_carrier_network,
 };
 
 use super::ipsec::is_connection_in_use;
-use crate::{diff::same_tunnel, loop_guard::Peers};
+use crate::{Picture, diff::same_tunnel, evidence::View, loop_guard::Peers};
 
 /// Removes address changes that must wait from a host's changes. Returns their peers. A tunnel that is
 /// about to be removed keeps its addresses.
 pub fn keep_addresses(
     state: &NetworkState,
     accepts_changes: impl Fn(HostId) -> bool,
-    picture: &ObservedHost,
+    picture: &Picture,
     leaving: &Peers,
     diff: &mut HostDiff,
 ) -> Peers {
@@ -45,7 +45,7 @@ pub fn keep_addresses(
         }
         let is_live = match is_carrier_network(*network) {
             true => is_connection_in_use(host, wanted.peer, interface, picture),
-            false => matches!(interface.bfd_state, BfdState::Up | BfdState::Drained),
+            false => View { picture, network: *network }.lives(wanted.peer),
         };
         if !is_live || !interface.has_key(wanted.key) {
             return true;
@@ -93,7 +93,7 @@ mod tests {
     use super::*;
     use crate::{diff::diff, target::target};
 
-    /// Found by the simulation: a tunnel that both ends keep until its bond has turned was given an address
+    /// Found by the simulation: a tunnel that both ends keep until its bond has moved was given an address
     /// that no target has for it.
     #[test]
     fn a_tunnel_that_is_about_to_be_left_keeps_its_addresses() {
@@ -110,7 +110,8 @@ mod tests {
         let network = *world.state().networks().keys().next().unwrap();
         let (center, standby, leaf) = (HostId(1), HostId(2), HostId(3));
         world.operate("change-host p1/c 10.0.0.9");
-        let picture = world.leader().reconciler.evidence().pictures[&leaf].shown().clone();
+        let picture =
+            Picture::from(ObservedHost::clone(&world.leader().reconciler.evidence().pictures[&leaf]));
         let changed = |leaving: &Peers| -> BTreeSet<HostId> {
             let mut diff = diff(&target(world.state(), leaf), &picture).diff;
             assert_eq!(keep_addresses(world.state(), |_| true, &picture, leaving, &mut diff), Peers::new());
@@ -134,7 +135,8 @@ mod tests {
         world.settle();
         world.operate("change-host p1/moved 10.0.0.9");
         let center = HostId(1);
-        let picture = world.leader().reconciler.evidence().pictures[&center].shown().clone();
+        let picture =
+            Picture::from(ObservedHost::clone(&world.leader().reconciler.evidence().pictures[&center]));
         let written = |key: Option<Vni>| -> Vec<String> {
             let mut diff = diff(&target(world.state(), center), &picture).diff;
             let tunnel = &mut diff.change_interfaces[0].tunnel;

@@ -1,56 +1,14 @@
 //! What operators can ask a running reconciler.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
-use asterism_model::{HostId, NetworkId, ObservedHost, PoolId, StateVersion};
+use asterism_model::{HostId, PoolId, StateVersion};
 
 use super::{
     Reconciler,
-    hosts::{Lane, Phase, Postponed},
+    hosts::{Lane, LaneStatus, Phase},
 };
-use crate::{Budget, Drift, Evidence, Finding, HostEvidence, Targets, Tick, drift::drift, pools::PoolLane};
-
-/// The lane of one host, for `host list`, progress and `doctor`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LaneStatus {
-    pub host: HostId,
-    pub phase: Phase,
-    pub evidence: HostEvidence,
-    /// The latest picture. If the session is lost, the last known content of the host.
-    pub picture: Option<Arc<ObservedHost>>,
-    /// Tunnels whose BFD has never been up at this end, by network and peer, since this leader first saw
-    /// them.
-    pub coming: BTreeMap<(NetworkId, HostId), Tick>,
-    /// Since when the switch has not applied the rows, as far as this leader knows.
-    pub lags_since: Option<Tick>,
-    /// The revision whose target the host has, except for ports to hosts that do not answer; `None` while
-    /// there is something to do.
-    pub settled_at: Option<u64>,
-    /// The networks in which it waits for other hosts; `None` while it has something to compare or write.
-    pub waits_in: Option<BTreeSet<NetworkId>>,
-    pub postponed: Postponed,
-    pub conflicts: Vec<String>,
-    /// Networks whose bridge the pool still has to create on this host, and since when.
-    pub awaits_pool: BTreeMap<NetworkId, Tick>,
-    pub last_error: Option<String>,
-}
-
-impl LaneStatus {
-    /// Whether the leader's first attempt to reach the host has not ended yet.
-    pub fn is_untried(&self) -> bool {
-        self.picture.is_none() && self.last_error.is_none()
-    }
-
-    /// How the host differs from its target; in read-only mode, everything that would be changed. Computed on
-    /// request; `None` if the host does not answer. `targets` must be from the current state.
-    pub fn drift(&self, targets: &Targets<'_>) -> Option<Drift> {
-        let picture = self.picture.as_ref().filter(|_| self.evidence.answers())?;
-        Some(drift(targets, self.host, picture))
-    }
-}
+use crate::{Budget, Evidence, Finding, pools::PoolLane};
 
 impl Reconciler {
     /// The epoch of this leadership.
@@ -72,7 +30,9 @@ impl Reconciler {
     pub fn lanes(&self) -> Vec<LaneStatus> {
         self.lanes
             .iter()
-            .map(|(host, lane)| lane.status(*host, self.context.state.revision(), self.lanes.waits(lane)))
+            .map(|(host, lane)| {
+                lane.status(*host, self.context.state.revision(), self.lanes.postponed_networks(lane))
+            })
             .collect()
     }
 
@@ -102,12 +62,10 @@ impl Reconciler {
         self.planning.findings()
     }
 
-    /// Whether a bond may still be steered, or switches may have to clear addresses after a bond changed its
-    /// uplink, a suspicion ended, a VM moved or a network was converted.
+    /// Whether a bond may still be moved or a port be flushed without any further event.
     pub fn has_pending_steps(&self) -> bool {
-        self.steering.deadline().is_some()
-            || self.lanes.values().any(|lane| lane.suspects().deadline().is_some())
-            || self.tasks.iter().any(|it| it.has_pending_steps(&self.lanes))
+        let mut waits = self.lanes.assumptions().chain(self.flushes.waiting_triggers());
+        self.bonds.steering.deadline().is_some() || waits.any(|wait| wait.until.is_some())
     }
 
     /// Whether there is nothing to plan and no lane has anything to do, except lanes without a session. In
@@ -133,6 +91,6 @@ impl Reconciler {
 
     /// Whether the lane is settled, except for what waits for hosts that do not answer.
     fn has_all_it_can(&self, lane: &Lane) -> bool {
-        lane.is_settled() && self.lanes.waits(lane).next().is_none()
+        lane.is_settled() && self.lanes.postponed_networks(lane).next().is_none()
     }
 }

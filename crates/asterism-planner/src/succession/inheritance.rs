@@ -15,7 +15,7 @@ use crate::{Picture, SessionEvidence, Tick};
 pub fn awaits_inheritance(state: &NetworkState, picture: &Picture) -> bool {
     let mut starless =
         state.networks().keys().filter(|id| state.topologies().get(id).is_none_or(lacks_stars));
-    starless.any(|network| picture.tunnels_of(*network).next().is_some())
+    starless.any(|network| picture.tunnels().of(*network).next().is_some())
 }
 
 fn lacks_stars(topology: &Topology) -> bool {
@@ -34,7 +34,7 @@ impl Succession<'_> {
         let hosts = || self.members.of_network(self.network);
         let shown = || hosts().filter_map(|host| Some((host, evidence.pictures.get(&host.id)?)));
         if !lacks_stars(self.topology)
-            || shown().all(|(_, picture)| picture.tunnels_of(network).next().is_none())
+            || shown().all(|(_, picture)| picture.tunnels().of(network).next().is_none())
         {
             return Ok(None);
         }

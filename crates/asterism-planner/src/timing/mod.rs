@@ -33,6 +33,8 @@ pub const BFD_REPORT: Duration = secs(1);
 pub const BFD_SKEW: Duration = secs(5);
 /// How long tunnels keep their last state after a restart of their host's database server.
 pub const LAST_STATE: Duration = secs(10);
+/// A tunnel that fails sooner after it came up is flapping.
+pub const STABLE_TUNNEL: Duration = secs(10);
 /// After this time without a flap, [`FlapDamping`] counts from zero.
 pub const FLAP_MEMORY: Duration = secs(600);
 /// The pause before a host is claimed again, while the leader can't tell yet whether its rows must stay.
@@ -56,6 +58,8 @@ pub const BOND_STEP: Duration = secs(5);
 pub const RELEARNING: Duration = ms(150);
 /// The time until a second flush, which corrects what slow switches have learned during the first.
 pub const SECOND_FLUSH: Duration = secs(1);
+/// The longest time from an announcement to the beacons, even if paths keep changing.
+pub const BEACONS_LATEST: Duration = secs(5);
 /// How long a beacon stays after the switch has applied it.
 pub const BEACON: Duration = ms(150);
 

@@ -41,6 +41,7 @@ const _: () = {
     within(&[PACKETS_COUNTED], RELEARNING, "switches would learn flushed addresses again");
     within(&[RELEARNING, REVALIDATION], settle, "a move would continue while switches have old paths");
     within(&[settle], SECOND_FLUSH, "an undisturbed conversion would be flushed once more");
+    within(&[SECOND_FLUSH, RELEARNING], BEACONS_LATEST, "beacons would precede the second announcement");
     within(&[BFD_POLL], BEACON, "a beacon would stop before it has sent its frame");
 
     within(&[BFD_START, BFD_REPORT], FALSE_ALARM, "no tunnel could return soon enough to be a false alarm");

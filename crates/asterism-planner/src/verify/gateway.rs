@@ -79,7 +79,7 @@ impl Inspector<'_> {
         };
         let text =
             format!("network {}: {} takes a detour through the VLAN", network.name, self.label(end.host));
-        let remedy = match view.can_leave_patch() {
+        let remedy = match view.tunnel_beside_patch().is_some() {
             true => "",
             false => "it returns when its tunnel to the root works, with Open vSwitch 2.14 or later",
         };

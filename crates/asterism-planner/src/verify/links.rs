@@ -1,6 +1,6 @@
 //! Checks whether a network's tunnels work: the uplinks of stars, and the direct tunnels of a mesh.
 
-use asterism_model::{BfdState, HostId, PrivateNetwork};
+use asterism_model::{HostId, PrivateNetwork};
 
 use super::{Inspector, Kind, Place, Severity};
 use crate::{SessionEvidence, Tick, evidence::View};
@@ -144,13 +144,10 @@ impl Inspector<'_> {
     }
 
     fn end(&self, network: &PrivateNetwork, host: HostId, peer: HostId) -> End {
-        match self.view.evidence.link(network.id, host, peer) {
-            Some(BfdState::Up | BfdState::Drained) => End::Up,
-            Some(BfdState::Down) => End::Down,
-            Some(BfdState::Unknown | BfdState::Unreported) => {
-                let seen = self.lane(host).and_then(|lane| lane.coming.get(&(network.id, peer)).copied());
-                seen.map_or(End::Down, End::Coming)
-            }
+        match self.view.evidence.view(network.id, host).and_then(|view| view.evidence(peer)) {
+            Some(tunnel) if tunnel.lives() => End::Up,
+            Some(tunnel) if tunnel.is_down() => End::Down,
+            Some(tunnel) => End::Coming(tunnel.since),
             None => self.is_to_be_made_since(network, host).map_or(End::Missing, End::Coming),
         }
     }

@@ -3,7 +3,7 @@
 use std::{cell::LazyCell, collections::BTreeMap};
 
 use asterism_model::{BfdState, HostId, NetworkId, NetworkState, PrivateNetwork, target::tunnel_peer};
-use asterism_planner::{links::Fabric, participants::Participants};
+use asterism_planner::{evidence::Member, links::Fabric, participants::Participants};
 
 use super::{End, both_ends};
 use crate::leader::LeadingView;
@@ -79,7 +79,16 @@ pub fn links_among<'a>(
 /// A host's ends of a network's tunnels, by peer; `None` if the host does not answer.
 pub fn ends(view: &LeadingView, network: NetworkId, host: HostId) -> Option<BTreeMap<HostId, End<'_>>> {
     let picture = view.evidence.pictures.get(&host).filter(|_| view.evidence.answers(host))?;
-    let ports = picture.ports_of(network).map(|(_, port)| port);
-    let ends = ports.flat_map(|port| port.interfaces.values().map(move |interface| End { port, interface }));
-    Some(ends.filter_map(|end| Some((tunnel_peer(network, &end.interface.name)?, end))).collect())
+    let table = picture.tunnels();
+    let ends = picture.ports_of(network).flat_map(|(_, port)| {
+        port.interfaces.values().filter_map(move |interface| {
+            let peer = tunnel_peer(network, &interface.name)?;
+            let is_active = match port.members() {
+                1 => Some(true),
+                _ => table.active(network).map(|active| active == Member::Tunnel(peer)),
+            };
+            Some((peer, End { state: table.get(network, peer)?.state, is_active, interface }))
+        })
+    });
+    Some(ends.collect())
 }

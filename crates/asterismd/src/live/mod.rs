@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 
 use asterism_api::{convert, v1};
 use asterism_model::{
-    BfdState, Host, HostId, Mode, NetworkId, NetworkState, ObservedHost, ObservedInterface, ObservedPort,
-    PrivateNetwork, StoredFence, target::is_carrier_network,
+    BfdState, Host, HostId, Mode, NetworkId, NetworkState, ObservedHost, ObservedInterface, PrivateNetwork,
+    StoredFence, target::is_carrier_network,
 };
 use asterism_planner::{
     Finding, HealthTimeouts, LaneStatus, Phase, SessionEvidence, Targets, Verdict, budget, finding::Motion,
@@ -64,8 +64,8 @@ pub fn host_status(targets: &Targets<'_>, lane: &LaneStatus, clock: &Clock) -> v
     };
     let picture = lane.picture.as_deref().filter(|_| session == v1::Session::Connected);
     let pending = picture.and(lane.drift(targets)).map(|drift| drift.rows);
-    let tunnels = picture.map(tunnels).unwrap_or_default();
-    let up = tunnels.iter().filter(|tunnel| is_up(**tunnel)).count();
+    let tunnels = picture.map(|_| lane.tunnels.all()).unwrap_or_default();
+    let up = tunnels.iter().filter(|tunnel| tunnel.lives()).count();
     v1::HostStatus {
         session: session.into(),
         since_ms: clock.wall_at(since).0,
@@ -165,31 +165,22 @@ fn fence(picture: &ObservedHost) -> Option<v1::Fence> {
     }
 }
 
-/// The BFD state of our tunnels with traffic. Carriers have no BFD.
-pub fn tunnels(picture: &ObservedHost) -> Vec<BfdState> {
-    let ports = picture.bridges.values().flat_map(|bridge| bridge.ports.values());
-    let ports = ports.filter(|port| !port.network.is_some_and(is_carrier_network));
-    ports.flat_map(|port| port.interfaces.values()).map(|interface| interface.bfd_state).collect()
-}
-
-/// One end of a network's tunnel, as the host shows it.
+/// One end of a network's tunnel, from the host's table of tunnels.
 #[derive(Clone, Copy)]
 pub struct End<'a> {
-    port: &'a ObservedPort,
+    state: BfdState,
+    is_active: Option<bool>,
     interface: &'a ObservedInterface,
 }
 
 impl End<'_> {
     pub fn state(self) -> BfdState {
-        self.interface.bfd_state
+        self.state
     }
 
     /// Whether the host sends over it, if the switch reports this.
     pub fn is_active(self) -> Option<bool> {
-        match self.port.members() {
-            1 => Some(true),
-            _ => self.port.active.as_ref().map(|active| *active == self.interface.name),
-        }
+        self.is_active
     }
 
     /// The interval between two BFD packets; 0 if unknown.

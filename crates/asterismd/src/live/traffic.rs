@@ -5,6 +5,7 @@ use std::{cell::RefCell, collections::BTreeMap, sync::Arc};
 use asterism_api::v1;
 use asterism_model::{HostId, NetworkId, target::tunnel_name};
 use asterism_ovsdb::traffic::{Rate, Rates, Traffic};
+use asterism_planner::evidence::TunnelEvidence;
 
 use crate::leader::LeadingView;
 
@@ -42,7 +43,7 @@ impl<'a> Meters<'a> {
     /// All of a host's tunnels together, without what it sends to hosts that do not answer.
     pub fn tunnels(&self, host: HostId) -> Option<v1::Traffic> {
         let tunnels = self.leading.evidence.pictures.get(&host)?.tunnels();
-        let total = sum(tunnels.map(|(network, peer, _)| Traffic {
+        let total = sum(tunnels.all().iter().map(|&TunnelEvidence { network, peer, .. }| Traffic {
             sent: self.received(network, peer, host).unwrap_or_default(),
             received: self.received(network, host, peer).unwrap_or_default(),
         }));

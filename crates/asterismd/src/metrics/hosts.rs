@@ -1,10 +1,9 @@
 //! Metrics of each host: session, writes, tunnels and BFD load.
 
-use asterism_model::{BfdState, ObservedHost};
 use asterism_planner::{LaneStatus, Phase, Targets};
 
 use super::{Counters, Sheet};
-use crate::{leader::LeadingView, live::tunnels};
+use crate::leader::LeadingView;
 
 pub(super) fn fill(
     sheet: &mut Sheet,
@@ -61,15 +60,12 @@ pub(super) fn fill(
         &|lane| Some(lane.drift(targets)?.rows as f64),
     );
     seen("asterism_host_tunnels", "On the leader: Asterism's tunnels on a connected host", &|lane| {
-        Some(tunnels(answering(lane)?).len() as f64)
+        lane.evidence.answers().then(|| lane.tunnels.all().len() as f64)
     });
     seen("asterism_host_tunnels_up", "On the leader: tunnels of a host with BFD up", &|lane| {
-        Some(
-            tunnels(answering(lane)?)
-                .iter()
-                .filter(|bfd| matches!(bfd, BfdState::Up | BfdState::Drained))
-                .count() as f64,
-        )
+        lane.evidence
+            .answers()
+            .then(|| lane.tunnels.all().iter().filter(|tunnel| tunnel.lives()).count() as f64)
     });
     sheet.kept(
         "asterism_host_pictures",
@@ -101,8 +97,4 @@ pub(super) fn fill(
         &["host"],
         counters.rows.clone(),
     );
-}
-
-fn answering(lane: &LaneStatus) -> Option<&ObservedHost> {
-    lane.picture.as_deref().filter(|_| lane.evidence.answers())
 }

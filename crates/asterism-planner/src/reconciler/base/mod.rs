@@ -6,10 +6,12 @@ mod event;
 mod losses;
 mod outbox;
 mod proposals;
+mod wait;
 
 pub use self::{
     context::{Context, Leadership, Superseded},
     event::{Action, ClaimOutcome, Event, ProposalOutcome},
     outbox::Outbox,
     proposals::{Report, first_changes},
+    wait::Wait,
 };

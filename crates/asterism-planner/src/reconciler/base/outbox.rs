@@ -9,25 +9,13 @@ use super::{
     event::Action,
     proposals::{Proposals, Report},
 };
-use crate::{
-    Tick,
-    reconciler::{
-        hosts::Lanes,
-        observers::{Observer, Seen},
-    },
-};
+use crate::{Picture, Tick};
 
 #[derive(Default)]
 pub struct Outbox {
     pub proposals: Proposals,
     actions: VecDeque<Action>,
     is_closed: bool,
-}
-
-impl Observer for Outbox {
-    fn observe(&mut self, context: &Context, lanes: &mut Lanes, seen: Seen<'_>) {
-        self.report_abilities(context, lanes, seen.host, seen.now);
-    }
 }
 
 impl Outbox {
@@ -55,18 +43,30 @@ impl Outbox {
         self.is_closed
     }
 
-    /// Proposes to delete a host from the state, unless this is in progress.
-    pub fn propose_end(&mut self, context: &Context, host: HostId, now: Tick) {
-        if self.proposals.try_report(host, Report::End, &context.settings, now) {
-            self.push(Action::Propose(Operation::ForgetHost { host, epoch: context.leadership.epoch }));
+    /// Proposes a [`Report`], unless this is in progress.
+    pub fn report(&mut self, context: &Context, operation: Operation, now: Tick) {
+        if let Some(report) = Report::of(&operation).filter(|report| !self.proposals.has_report(*report)) {
+            self.proposals.hold_report(report, now + context.settings.answer);
+            self.push(Action::Propose(operation));
         }
     }
 
+    /// Proposes to delete a host from the state.
+    pub fn propose_end(&mut self, context: &Context, host: HostId, now: Tick) {
+        self.report(context, Operation::ForgetHost { host, epoch: context.leadership.epoch }, now);
+    }
+
     /// Reports to the log what a host's switch supports, if the log has other values.
-    pub fn report_abilities(&mut self, context: &Context, lanes: &Lanes, host: HostId, now: Tick) {
+    pub fn report_abilities(
+        &mut self,
+        context: &Context,
+        host: HostId,
+        picture: Option<&Picture>,
+        now: Tick,
+    ) {
         let Some(known) = context.state.hosts().get(&host) else { return };
         // A switch that has never run reports nothing about itself.
-        let Some(picture) = lanes.picture(host).filter(|picture| picture.ovs_version.is_some()) else {
+        let Some(picture) = picture.filter(|picture| picture.ovs_version.is_some()) else {
             return;
         };
         let uplinks = if picture.can_bond { Uplinks::Several } else { Uplinks::One };
@@ -75,20 +75,19 @@ impl Outbox {
         let is_guard_known = (guard, &certificate) == (known.guard, &known.certificate);
         let are_missing = picture.lacks_protected_ports;
         let abilities = [
-            (uplinks == known.uplinks, Report::Uplinks, Operation::RecordUplinks { host, epoch, uplinks }),
-            (is_guard_known, Report::Guard, Operation::RecordGuard { host, epoch, guard, certificate }),
+            (uplinks == known.uplinks, Operation::RecordUplinks { host, epoch, uplinks }),
+            (is_guard_known, Operation::RecordGuard { host, epoch, guard, certificate }),
             (
                 are_missing == known.lacks_protected_ports,
-                Report::ProtectedPorts,
                 Operation::RecordProtectedPorts { host, epoch, are_missing },
             ),
         ];
-        for (is_known, report, operation) in abilities {
+        for (is_known, operation) in abilities {
             // What older replicas would not understand is reported after they are gone.
             if is_known || context.state.check_open(&operation).is_err() {
-                self.proposals.reported(host, report);
-            } else if !context.is_held() && self.proposals.try_report(host, report, &context.settings, now) {
-                self.push(Action::Propose(operation));
+                Report::of(&operation).into_iter().for_each(|report| self.proposals.reported(report));
+            } else if !context.is_held() {
+                self.report(context, operation, now);
             }
         }
     }

@@ -1,11 +1,11 @@
-//! Proposals without an answer yet: one topology at a time, each report of a host once, and the question
+//! Proposals without an answer yet: one topology at a time, each report once, and the question
 //! whether we still lead.
 //!
 //! A failed proposal is not repeated at once, since without a quorum every proposal fails quickly.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use asterism_model::{HostId, NetworkId, TopologyPlan, stored::stored_size};
+use asterism_model::{HostId, NetworkId, NetworkState, Operation, TopologyPlan, stored::stored_size};
 
 use crate::{Settings, Tick};
 
@@ -30,7 +30,8 @@ pub fn first_changes(changes: &BTreeMap<NetworkId, TopologyPlan>) -> BTreeMap<Ne
 #[derive(Debug, Default)]
 pub struct Proposals {
     topology: Option<Topology>,
-    reports: BTreeMap<(HostId, Report), Reported>,
+    /// When each report may be proposed again.
+    reports: BTreeMap<Report, Tick>,
     question: Option<Question>,
     /// Hosts that wait for the answer to the next question, because the current one was asked before they
     /// were seen.
@@ -56,26 +57,33 @@ struct Topology {
     is_ahead: bool,
 }
 
-/// What is reported to the log about a host.
+/// What is reported to the log about a host or a network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Report {
     /// It has left, and has no row of ours.
-    End,
+    End(HostId),
     /// How many uplinks it can have.
-    Uplinks,
+    Uplinks(HostId),
     /// Whether it has protected ports.
-    ProtectedPorts,
+    ProtectedPorts(HostId),
     /// Whether its IPsec guard is active.
-    Guard,
+    Guard(HostId),
+    /// It is released, and no row has our key.
+    Release(NetworkId),
 }
 
-/// The progress of a report.
-#[derive(Debug, Clone, Copy)]
-enum Reported {
-    /// Proposed; the outcome is unknown after the deadline.
-    Proposed { deadline: Tick },
-    /// Refused, lost or unknown: not repeated before this time.
-    Pausing { until: Tick },
+impl Report {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the reconciler proposes few of all operations")]
+    pub fn of(operation: &Operation) -> Option<Self> {
+        match *operation {
+            Operation::ForgetHost { host, .. } => Some(Self::End(host)),
+            Operation::RecordUplinks { host, .. } => Some(Self::Uplinks(host)),
+            Operation::RecordProtectedPorts { host, .. } => Some(Self::ProtectedPorts(host)),
+            Operation::RecordGuard { host, .. } => Some(Self::Guard(host)),
+            Operation::ForgetNetwork { network, .. } => Some(Self::Release(network)),
+            _ => None,
+        }
+    }
 }
 
 impl Proposals {
@@ -106,31 +114,29 @@ impl Proposals {
         self.topology.take_if(|topology| topology.is_ahead && revision > topology.based_on);
     }
 
-    /// Whether the report may be proposed. If so, it is recorded as proposed.
-    pub fn try_report(&mut self, host: HostId, report: Report, settings: &Settings, now: Tick) -> bool {
-        let is_new = !self.reports.contains_key(&(host, report));
-        let deadline = now + settings.answer;
-        self.reports.entry((host, report)).or_insert(Reported::Proposed { deadline });
-        is_new
+    /// Whether the report is proposed, or must not be repeated yet.
+    pub fn has_report(&self, report: Report) -> bool {
+        self.reports.contains_key(&report)
     }
 
-    /// Whether the report is proposed, or must not be repeated yet.
-    pub fn has_report(&self, host: HostId, report: Report) -> bool {
-        self.reports.contains_key(&(host, report))
+    pub fn hold_report(&mut self, report: Report, until: Tick) {
+        self.reports.insert(report, until);
     }
 
     /// The state contains the reported value.
-    pub fn reported(&mut self, host: HostId, report: Report) {
-        self.reports.remove(&(host, report));
+    pub fn reported(&mut self, report: Report) {
+        self.reports.remove(&report);
     }
 
-    /// The state no longer contains the host.
-    pub fn drop_reports(&mut self, host: HostId) {
-        self.reports.retain(|(of, _), _| *of != host);
-    }
-
-    pub fn pause_report(&mut self, host: HostId, report: Report, settings: &Settings, now: Tick) {
-        self.reports.insert((host, report), Reported::Pausing { until: now + settings.pause(2) });
+    /// Forgets the reports about hosts and networks that no longer exist.
+    pub fn drop_reports(&mut self, state: &NetworkState) {
+        self.reports.retain(|report, _| match report {
+            Report::End(host)
+            | Report::Uplinks(host)
+            | Report::ProtectedPorts(host)
+            | Report::Guard(host) => state.hosts().contains_key(host),
+            Report::Release(network) => state.networks().contains_key(network),
+        });
     }
 
     /// Adds a host that needs the answer to whether we still lead. A question from before this moment is too
@@ -160,24 +166,15 @@ impl Proposals {
     /// Ends everything that has waited too long.
     pub fn expire(&mut self, now: Tick) -> Expired {
         let topology = self.topology.take_if(|topology| topology.deadline <= now).is_some();
-        let due = |reported: &Reported| match reported {
-            Reported::Proposed { deadline: at } | Reported::Pausing { until: at } => *at <= now,
-        };
-        let reports: Vec<(HostId, Report)> =
-            self.reports.iter().filter(|(_, reported)| due(reported)).map(|(report, _)| *report).collect();
-        for report in &reports {
-            self.reports.remove(report);
-        }
+        let reports =
+            self.reports.extract_if(.., |_, until| *until <= now).map(|(report, _)| report).collect();
         let question = self.question.take_if(|question| question.deadline <= now);
         Expired { topology, reports, unanswered: question.map(|it| it.hosts).unwrap_or_default() }
     }
 
     pub fn deadlines(&self) -> impl Iterator<Item = (Tick, &'static str)> {
         let topology = self.topology.map(|topology| (topology.deadline, "answer to a proposed topology"));
-        let reports = self.reports.values().map(|reported| match reported {
-            Reported::Proposed { deadline } => (*deadline, "answer to a report of a host"),
-            Reported::Pausing { until } => (*until, "pause before a proposal"),
-        });
+        let reports = self.reports.values().map(|until| (*until, "answer to a report"));
         let question = self.question.as_ref().map(|it| (it.deadline, "leadership confirmation"));
         topology.into_iter().chain(reports).chain(question)
     }
@@ -188,7 +185,7 @@ pub struct Expired {
     /// The topology must be planned again.
     pub topology: bool,
     /// Reports that may be repeated.
-    pub reports: Vec<(HostId, Report)>,
+    pub reports: Vec<Report>,
     /// Hosts for which the question was asked.
     pub unanswered: BTreeSet<HostId>,
 }

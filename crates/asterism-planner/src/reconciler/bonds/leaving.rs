@@ -8,8 +8,9 @@
 //! tunnel is removed. Nothing waits for a host that does not answer or has no other path, or for a
 //! tunnel that a conversion interrupts anyway.
 
-use asterism_model::{HostId, HostTarget, NetworkId, ObservedInterface, PortRole, TargetPort};
+use asterism_model::{HostId, HostTarget, NetworkId, ObservedInterface, PortRole, TargetBridge, TargetPort};
 
+use super::orders::Order;
 use crate::{
     Picture, Targets,
     evidence::View,
@@ -34,10 +35,7 @@ pub fn keep_used(lanes: &Lanes, targets: &Targets<'_>, picture: &Picture, target
             if is_above == is_to_be_left(lanes, targets, network, peer, host) {
                 continue;
             }
-            // A host that changes before its bond is open would drop frames that still arrive over the
-            // old path.
-            let is_drained = !is_above && !lanes.view(network, peer).is_some_and(View::is_closed);
-            let Some(tunnel) = targets.end(host, network, peer, is_above, is_drained) else { continue };
+            let Some(tunnel) = targets.end(host, network, peer, is_above) else { continue };
             let is_useless = |shown: &ObservedInterface| {
                 !shown.has_key(tunnel.key) || leads_elsewhere(targets.members().state(), host, peer, shown)
             };
@@ -48,7 +46,6 @@ pub fn keep_used(lanes: &Lanes, targets: &Targets<'_>, picture: &Picture, target
                 let uplink = bridge.ports.values_mut().find(|port| port.role == PortRole::Uplink);
                 let Some(uplink) = uplink else { continue };
                 uplink.tunnels.push(tunnel);
-                uplink.is_open = true;
             } else {
                 bridge.ports.insert(tunnel.name.clone(), TargetPort::plain(PortRole::Downlink, tunnel));
             }
@@ -56,6 +53,20 @@ pub fn keep_used(lanes: &Lanes, targets: &Targets<'_>, picture: &Picture, target
         }
     }
     kept
+}
+
+/// The orders for the tunnels that a host has kept.
+pub fn leave_unwanted(lanes: &Lanes, bridge: &TargetBridge, kept: &Peers) -> impl Iterator<Item = Order> {
+    kept.get(&bridge.network).into_iter().flatten().filter_map(move |&peer| {
+        let port =
+            bridge.ports.values().find(|port| port.tunnels.iter().any(|tunnel| tunnel.peer == peer))?;
+        if port.role == PortRole::Uplink {
+            return Some(Order::Open);
+        }
+        // A host that moves before its bond is open would drop frames that still arrive over the old path.
+        let is_closed = lanes.view(bridge.network, peer).is_some_and(View::is_closed);
+        (!is_closed).then_some(Order::Drain { below: peer })
+    })
 }
 
 /// Whether a host sends over its tunnel to another one above it, should not, and has another wanted path.

@@ -1,121 +1,100 @@
 //! Finds two hosts of the state that are one Open vSwitch, and blocks one of them.
 //!
-//! Their lanes would rewrite the database in turns. No value in it can tell, since a cloned database has the
+//! Each of their lanes would undo the other's writes. No value in the database can tell, since a clone has the
 //! same ones. But a lane then sees a fence that this leader sent to the other host.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 use asterism_model::{HostId, NetworkState, ObservedHost};
 
 use super::lanes::Lanes;
-use crate::{Tick, reconciler::base::Context, timing};
+use crate::{Picture, reconciler::base::Context};
 
-/// The number of such claims. The first may have the same fence as the other host's.
+/// How often a host that shows the rows of another is claimed again, so that the other one can show its fence.
+/// The first claim may have the same fence as the other host's.
 const CLAIMS: u8 = 2;
 
-/// Whether a host is another one under a second name.
-#[derive(Debug)]
-pub enum Twin {
-    /// Not as far as is known, after so many claims to find out.
-    No(u8),
-    Of {
+#[derive(Default)]
+pub struct Duplicates {
+    /// For each blocked host, the one that stays.
+    originals: BTreeMap<HostId, HostId>,
+    /// How many of its [`CLAIMS`] each host has used.
+    claims: BTreeMap<HostId, u8>,
+}
+
+impl Duplicates {
+    pub fn contains(&self, host: HostId) -> bool {
+        self.originals.contains_key(&host)
+    }
+
+    pub fn hosts(&self) -> impl Iterator<Item = HostId> {
+        self.originals.keys().copied()
+    }
+
+    /// Examines a host's new picture. Returns a host that must be blocked, and why.
+    pub fn find(
+        &mut self,
+        context: &Context,
+        lanes: &Lanes,
         host: HostId,
-        why: String,
-    },
-}
+        shown: &ObservedHost,
+    ) -> Option<(HostId, String)> {
+        let known = self.originals.get(&host).map(|original| [*original, host]);
+        let both @ [original, duplicate] = known.or_else(|| with_one_fence(context, lanes, host, shown))?;
+        self.originals.insert(duplicate, original);
+        let [original, label] = both.map(|host| context.state.host_label(host));
+        let why = format!("it is the same Open vSwitch as {original}; run `asterctl host remove {label}`");
+        Some((duplicate, why))
+    }
 
-impl Default for Twin {
-    fn default() -> Self {
-        Self::No(0)
+    /// Whether a ready host must be claimed again before its first write, since it shows the rows of another.
+    pub fn needs_claim(&mut self, state: &NetworkState, lanes: &Lanes, host: HostId) -> bool {
+        let claims = self.claims.entry(host).or_default();
+        let Some(shown) = lanes.picture(host).filter(|_| *claims < CLAIMS) else { return false };
+        let has_bridge = |other: &Picture| shown.bridges.keys().any(|uuid| other.bridges.contains_key(uuid));
+        // A new leader may reach the second entry first.
+        let mut untried = lanes.iter().filter(|(_, lane)| lane.is_untried());
+        let is_doubtful = !has_tunnels_of(state, host, shown)
+            && (with_root(lanes, host, shown).filter_map(|other| lanes.picture(other)).any(has_bridge)
+                || untried.any(|(other, _)| has_tunnels_of(state, *other, shown)));
+        *claims = if is_doubtful { *claims + 1 } else { CLAIMS };
+        is_doubtful
+    }
+
+    /// Forgets a host that was removed or has another endpoint. Returns the hosts that it no longer blocks.
+    pub fn forget(&mut self, host: HostId) -> Vec<HostId> {
+        self.originals.remove(&host);
+        let freed = self.originals.extract_if(.., |_, original| *original == host);
+        let freed: Vec<HostId> = freed.map(|(duplicate, _)| duplicate).collect();
+        self.claims.retain(|other, _| *other != host && !freed.contains(other));
+        freed
     }
 }
 
-impl Twin {
-    /// Why the host is blocked.
-    pub fn why(&self) -> Option<&str> {
-        match self {
-            Self::No(_) => None,
-            Self::Of { why, .. } => Some(why),
-        }
-    }
-
-    /// The picture without the other host's tunnels and VMs.
-    pub fn own_rows(&self, picture: Arc<ObservedHost>) -> Arc<ObservedHost> {
-        match self {
-            Self::No(_) => picture,
-            Self::Of { .. } => Arc::new(ObservedHost {
-                bridges: BTreeMap::new(),
-                vlan_ports: BTreeMap::new(),
-                ..ObservedHost::clone(&picture)
-            }),
-        }
-    }
-}
-
-/// Examines a host's new picture before its lane takes it. Returns a host that is blocked from now on.
-pub fn find_duplicate(
+/// The host and the one whose fence it shows. First comes the one that the tunnels belong to, or else the older.
+fn with_one_fence(
     context: &Context,
-    lanes: &mut Lanes,
+    lanes: &Lanes,
     host: HostId,
     shown: &ObservedHost,
-) -> Option<HostId> {
-    let lane = lanes.get(host).filter(|lane| lane.evidence().answers() && lane.twin().why().is_none())?;
+) -> Option<[HostId; 2]> {
+    let lane = lanes.get(host).filter(|lane| lane.evidence().answers())?;
     let is_new = lane.picture()?.fence != shown.fence;
-    let fence =
-        context.leadership.wrote(&shown.fence).filter(|it| is_new && it.revision > lane.sent_revision())?;
-    let has_sent = |other: &HostId| lanes.get(*other).is_some_and(|it| it.sent_revision() >= fence.revision);
-    let other = with_root(lanes, host, shown).find(has_sent)?;
-    // The one that the tunnels belong to stays, or else the older one.
-    let mut both = [host, other];
+    let revision = context.leadership.wrote(&shown.fence)?.revision;
+    let has_sent = |sender: &HostId| lanes.get(*sender).is_some_and(|lane| lane.sent_revision() >= revision);
+    if !is_new || has_sent(&host) {
+        return None;
+    }
+    let mut both = [host, with_root(lanes, host, shown).find(has_sent)?];
     both.sort_by_key(|host| (!has_tunnels_of(&context.state, *host, shown), *host));
-    let [first, second] = both;
-    let [first_label, label] = both.map(|host| context.state.host_label(host));
-    let why = format!("it is the same Open vSwitch as {first_label}; run `asterctl host remove {label}`");
-    lanes.get_mut(second)?.set_twin(Twin::Of { host: first, why });
-    Some(second)
+    Some(both)
 }
 
-/// Delays the first write to a host that shows the bridges or tunnels of another.
-pub fn test_duplicate(state: &NetworkState, lanes: &mut Lanes, host: HostId, now: Tick) {
-    let Some(lane) = lanes.get(host).filter(|lane| lane.is_ready()) else { return };
-    let (Twin::No(claims @ ..CLAIMS), Some(shown)) = (lane.twin(), lane.picture()) else { return };
-    let has_bridge = |other: HostId| {
-        lanes
-            .picture(other)
-            .is_some_and(|its| shown.bridges.keys().any(|uuid| its.bridges.contains_key(uuid)))
-    };
-    // A new leader may reach the second entry first.
-    let untried = || lanes.iter().filter(|(_, lane)| lane.is_untried());
-    let is_suspect = !has_tunnels_of(state, host, shown)
-        && (with_root(lanes, host, shown).any(has_bridge)
-            || untried().any(|(other, _)| has_tunnels_of(state, *other, shown)));
-    let claims = if is_suspect { claims + 1 } else { CLAIMS };
-    let Some(lane) = lanes.get_mut(host) else { return };
-    lane.set_twin(Twin::No(claims));
-    if is_suspect {
-        lane.unclaim(now + timing::RECLAIM);
-    }
-}
-
-/// Forgets what is known about a host that was removed or has another endpoint. Returns the hosts that are no
-/// longer blocked because of it.
-pub fn forget_duplicates(lanes: &mut Lanes, host: HostId) -> Vec<HostId> {
-    let mut freed = Vec::new();
-    for (id, lane) in lanes.iter_mut() {
-        let is_its_twin = matches!(*lane.twin(), Twin::Of { host: first, .. } if first == host);
-        if is_its_twin || *id == host {
-            lane.set_twin(Twin::default());
-            freed.extend(is_its_twin.then_some(*id));
-        }
-    }
-    freed
-}
-
-/// The other hosts that answer, are not blocked as twins, and have the same root row.
+/// The other hosts that answer and have the same root row.
 fn with_root<'a>(lanes: &'a Lanes, host: HostId, shown: &'a ObservedHost) -> impl Iterator<Item = HostId> {
     let others = lanes.iter().filter(move |(other, lane)| **other != host && lane.evidence().answers());
     let same = others.filter(|(_, lane)| lane.picture().is_some_and(|its| its.root == shown.root));
-    same.filter(|(_, lane)| lane.twin().why().is_none()).map(|(other, _)| *other)
+    same.map(|(other, _)| *other)
 }
 
 /// Whether a tunnel starts at an address of the host.

@@ -43,11 +43,6 @@ impl Holding {
         self.news.get_or_insert_with(Scope::none);
     }
 
-    /// The peers of its tunnels must be determined again.
-    pub fn renew(&mut self) {
-        self.news.get_or_insert_with(Scope::none);
-    }
-
     /// The host was emptied or restored, or belongs to another leader: other writes are possible.
     pub fn mark_unknown(&mut self) {
         if self.certainty.take().is_some() {

@@ -12,7 +12,12 @@ use asterism_model::{
 };
 
 use super::{lane::Lane, phase::Phase};
-use crate::{Picture, evidence::View, loop_guard::Peers, scope::Scope};
+use crate::{
+    Picture,
+    evidence::{Basis, View},
+    reconciler::base::Wait,
+    scope::Scope,
+};
 
 #[derive(Default)]
 pub struct Lanes(BTreeMap<HostId, Lane>);
@@ -63,16 +68,6 @@ impl Lanes {
         }
     }
 
-    /// Records the uplinks of a host's open bonds within a scope, and schedules those for which this is new.
-    pub fn note_open(&mut self, host: HostId, scope: &Scope, open: Peers) {
-        let Some(lane) = self.0.get_mut(&host) else { return };
-        let before = lane.replace_open(scope, open.clone());
-        let differing = before.iter().chain(&open).filter(|(it, _)| before.get(it) != open.get(it));
-        for (network, uplinks) in differing {
-            uplinks.iter().for_each(|uplink| self.invalidate(Stale::Networks(*uplink, Scope::of(*network))));
-        }
-    }
-
     /// The first host that can be compared now and needs it, with its agenda.
     pub fn take_due(&mut self) -> Option<(HostId, Scope)> {
         self.0.iter_mut().find_map(|(host, lane)| Some((*host, lane.take_agenda()?)))
@@ -116,7 +111,7 @@ impl Lanes {
 
     /// Whether other hosts may wait for this one. It answers, and its switch has not lagged ever since the
     /// claim; such a switch may be stopped.
-    pub fn responds(&self, host: HostId) -> bool {
+    pub fn is_responsive(&self, host: HostId) -> bool {
         self.get(host).is_some_and(|lane| lane.evidence().answers() && !lane.holding().lags_since_claim())
     }
 
@@ -133,10 +128,25 @@ impl Lanes {
     }
 
     /// The networks in which a lane waits for a host that responds.
-    pub fn waits<'a>(&'a self, lane: &'a Lane) -> impl Iterator<Item = NetworkId> {
-        let any_responds = |peers: &BTreeSet<HostId>| peers.iter().any(|peer| self.responds(*peer));
+    pub fn postponed_networks<'a>(&'a self, lane: &'a Lane) -> impl Iterator<Item = NetworkId> {
+        let any_responds = |peers: &BTreeSet<HostId>| peers.iter().any(|peer| self.is_responsive(*peer));
         let waits = lane.postponed().withheld.iter().chain(&lane.postponed().readdressing);
         waits.filter(move |(_, peers)| any_responds(peers)).map(|(network, _)| *network)
+    }
+
+    /// The reports that the leader waits for while it assumes the state of a tunnel.
+    pub fn assumptions(&self) -> impl Iterator<Item = Wait> {
+        let answering = self.iter().filter(|(_, lane)| lane.evidence().answers());
+        let pictures = answering.filter_map(|(host, lane)| Some((*host, lane.picture()?)));
+        pictures.flat_map(|(host, picture)| {
+            picture.tunnels().assumptions().iter().map(move |(&(network, peer), assumption)| {
+                let what = match assumption.basis {
+                    Basis::LastState => "its switch to report again; the tunnel keeps its last state",
+                    Basis::FailedSentinel(_) => "its own BFD; the tunnel counts as down, like its sentinel",
+                };
+                Wait::new(what, assumption.until).at(host).with(peer).within(network)
+            })
+        })
     }
 
     /// The latest picture, also of a host that no longer answers.

@@ -2,20 +2,35 @@
 
 mod duplicates;
 mod holding;
-mod inheritance;
 mod lane;
 mod lanes;
 mod phase;
-mod recall;
 mod rows;
 mod sentinels;
 
+use asterism_model::HostId;
+
+use crate::{Picture, Tick, evidence::TunnelEvidence};
+
 pub use self::{
-    duplicates::{find_duplicate, forget_duplicates, test_duplicate},
+    duplicates::Duplicates,
     holding::{layout, layouts},
-    inheritance::await_inheritance,
-    lane::{HostAccess, Lane, Postponed},
+    lane::{HostAccess, Lane, LaneStatus, Postponed},
     lanes::{Lanes, Stale},
     phase::Phase,
-    sentinels::mark,
+    sentinels::find_suspects,
 };
+
+/// A picture that a host's lane has taken.
+#[derive(Clone, Copy)]
+pub struct Seen<'a> {
+    pub host: HostId,
+    /// The previous picture, also of an earlier session.
+    pub before: Option<&'a Picture>,
+    pub picture: &'a Picture,
+    /// The tunnels whose state differs between the two.
+    pub changed: &'a [[TunnelEvidence; 2]],
+    pub is_new_session: bool,
+    pub has_new_evidence: bool,
+    pub now: Tick,
+}

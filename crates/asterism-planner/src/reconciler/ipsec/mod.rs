@@ -22,7 +22,7 @@ pub struct Ipsec {
 }
 
 impl Ipsec {
-    /// Adds a host's carriers to the comparison. Returns the peers that must answer, or wait for their turn,
+    /// Adds a host's carriers to the comparison. Returns the peers that must answer, or wait for other pairs,
     /// before they get new keys, and those whose carriers are being re-created.
     pub fn add_carriers(
         &self,

@@ -7,16 +7,16 @@
 use std::collections::BTreeMap;
 
 use asterism_model::{
-    BfdState, HostId, NetworkId, ObservedHost, ObservedInterface, Tunnel,
+    HostId, NetworkId, ObservedInterface, Tunnel,
     target::{MARK_OPTION, is_carrier_network, tunnel_peer},
 };
 
 use crate::{
-    Tick,
+    Picture, Tick,
+    evidence::View,
     reconciler::{
-        base::Context,
-        hosts::{Lanes, Stale},
-        observers::{Observer, Seen},
+        base::{Context, Wait},
+        hosts::{Lanes, Seen, Stale},
     },
     timing,
 };
@@ -85,14 +85,19 @@ pub struct Repairs {
     outages: BTreeMap<Connection, Outage>,
 }
 
-impl Observer for Repairs {
+impl Repairs {
     /// Records which encrypted connections of a host have failed, and which work.
-    fn observe(&mut self, context: &Context, lanes: &mut Lanes, Seen { host, now, .. }: Seen<'_>) {
-        let picture = lanes.get(host).and_then(|lane| lane.picture().cloned());
+    pub fn observe(
+        &mut self,
+        context: &Context,
+        lanes: &mut Lanes,
+        Seen { host, picture, now, .. }: Seen<'_>,
+    ) {
         let is_any_encrypted = context.state.networks().values().any(|network| network.is_encrypted);
-        let is_concerned = is_any_encrypted || !self.outages.is_empty();
-        let Some(picture) = picture.filter(|_| is_concerned) else { return };
-        let connections = connections_of(host, &picture);
+        if !is_any_encrypted && self.outages.is_empty() {
+            return;
+        }
+        let connections = connections_of(host, picture);
         let is_down = |connection: &Connection| connections.get(connection).copied().unwrap_or_default();
         let concerned =
             self.outages.keys().filter(|connection| connection.ends.iter().any(|(end, _)| *end == host));
@@ -107,9 +112,7 @@ impl Observer for Repairs {
             self.outages.entry(connection).or_insert_with(|| Outage::since(now));
         }
     }
-}
 
-impl Repairs {
     /// Removes the carriers of failed connections, and restores those that were removed long enough ago.
     pub fn step(&mut self, lanes: &mut Lanes, now: Tick) {
         let due = self.outages.iter().filter(|(_, outage)| outage.next <= now);
@@ -133,9 +136,14 @@ impl Repairs {
         }
     }
 
-    pub fn deadline(&self) -> Option<(Tick, &'static str)> {
-        let next = self.outages.values().map(|outage| outage.next).min();
-        next.map(|at| (at, "recreating an encrypted path"))
+    pub fn waits(&self) -> impl Iterator<Item = Wait> {
+        self.outages.iter().map(|(Connection { ends: [(host, _), (peer, _)], .. }, outage)| {
+            let what = match outage.gone {
+                0 => "IPsec to connect; otherwise its carriers are re-created",
+                _ => "IPsec to notice that its carriers are removed",
+            };
+            Wait::new(what, outage.next).at(*host).with(*peer)
+        })
     }
 
     /// Whether the carrier is removed for now.
@@ -186,13 +194,13 @@ pub fn have_tunnels(lanes: &Lanes, pair: &[HostId; 2]) -> bool {
 }
 
 /// The encrypted connections of a host, and whether none of their tunnels is up.
-fn connections_of(host: HostId, picture: &ObservedHost) -> BTreeMap<Connection, bool> {
+fn connections_of(host: HostId, picture: &Picture) -> BTreeMap<Connection, bool> {
     let mut connections = BTreeMap::new();
-    for (_, connection, interface) in
+    for (network, connection, interface) in
         interfaces(host, picture).filter(|(network, ..)| !is_carrier_network(*network))
     {
         let is_down =
-            matches!(interface.bfd_state, BfdState::Down | BfdState::Unknown | BfdState::Unreported);
+            !tunnel_peer(network, &interface.name).is_some_and(|peer| View { picture, network }.lives(peer));
         connections.entry(connection).and_modify(|all| *all &= is_down).or_insert(is_down);
     }
     connections
@@ -203,7 +211,7 @@ pub fn is_connection_in_use(
     host: HostId,
     peer: HostId,
     carrier: &ObservedInterface,
-    picture: &ObservedHost,
+    picture: &Picture,
 ) -> bool {
     let connection = Connection::of_interface(host, peer, carrier);
     connection.is_some_and(|connection| connections_of(host, picture).get(&connection) == Some(&false))
@@ -212,7 +220,7 @@ pub fn is_connection_in_use(
 /// A host's carriers, and the tunnels of its encrypted networks.
 fn interfaces(
     host: HostId,
-    picture: &ObservedHost,
+    picture: &Picture,
 ) -> impl Iterator<Item = (NetworkId, Connection, &ObservedInterface)> {
     let ports = picture.bridges.values().flat_map(|bridge| bridge.ports.values());
     let ours = ports.filter_map(|port| Some((port.network?, port)));

@@ -16,26 +16,29 @@ use asterism_model::{
 use super::repair::{Connection, Repairs, carrier_of, have_tunnels};
 use crate::{
     Tick,
-    reconciler::hosts::{Lanes, Stale},
+    reconciler::{
+        base::Wait,
+        hosts::{Lanes, Stale},
+    },
     timing,
 };
 
 /// The pairs of hosts that may get new keys.
 #[derive(Default)]
 pub struct Rotation {
-    turns: BTreeMap<[HostId; 2], Turn>,
+    rekeyings: BTreeMap<[HostId; 2], Rekeying>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Turn {
+struct Rekeying {
     since: Tick,
-    /// When the turn ends, unless the two hosts are seen disconnected.
+    /// When the rekeying ends, unless the two hosts are seen disconnected.
     unseen: Tick,
     was_down: bool,
     up_since: Option<Tick>,
 }
 
-impl Turn {
+impl Rekeying {
     fn look(&mut self, is_down: bool, now: Tick) {
         if is_down {
             (self.was_down, self.up_since) = (true, None);
@@ -57,7 +60,7 @@ impl Rotation {
     /// Whether a host's carrier may get a new key now.
     pub(super) fn permits(&self, lanes: &Lanes, host: HostId, carrier: &Tunnel) -> bool {
         let peer = carrier.peer;
-        let takes_turns = |host: HostId| {
+        let is_libreswan = |host: HostId| {
             let picture = lanes.picture(host);
             let daemon = picture.and_then(|picture| picture.ipsec_daemon.as_ref());
             daemon.is_some_and(IpsecDaemon::is_libreswan)
@@ -69,18 +72,18 @@ impl Rotation {
             secret.is_some_and(|secret| carrier.to_options().get(SECRET_OPTION) == Some(secret))
         };
         lanes.answers(peer)
-            && (!takes_turns(host)
-                || !takes_turns(peer)
-                || self.turns.contains_key(&pair(host, peer))
+            && (!is_libreswan(host)
+                || !is_libreswan(peer)
+                || self.rekeyings.contains_key(&pair(host, peer))
                 || has_new_key())
     }
 
-    /// Ends turns and starts those of waiting pairs. Returns whether any started.
+    /// Ends rekeyings and starts those of waiting pairs. Returns whether any started.
     pub fn step(&mut self, lanes: &mut Lanes, repairs: &Repairs, now: Tick) -> bool {
-        let mut going = std::mem::take(&mut self.turns);
-        going.retain(|pair, turn| {
-            turn.look(repairs.has_failed(pair), now);
-            turn.ends() > now
+        let mut going = std::mem::take(&mut self.rekeyings);
+        going.retain(|pair, rekeying| {
+            rekeying.look(repairs.has_failed(pair), now);
+            rekeying.ends() > now
         });
         let mut busy: BTreeSet<HostId> = going.keys().flatten().copied().collect();
         let mut next = Vec::new();
@@ -95,7 +98,7 @@ impl Rotation {
                 }
             }
         }
-        self.turns = going;
+        self.rekeyings = going;
         for pair in &next {
             let unseen = now
                 + if have_tunnels(lanes, pair) {
@@ -103,15 +106,16 @@ impl Rotation {
                 } else {
                     timing::REKEY_WITHOUT_TUNNELS
                 };
-            self.turns.insert(*pair, Turn { since: now, unseen, was_down: false, up_since: None });
+            self.rekeyings.insert(*pair, Rekeying { since: now, unseen, was_down: false, up_since: None });
         }
         next.iter().flatten().for_each(|host| lanes.invalidate(Stale::Carriers(*host)));
         !next.is_empty()
     }
 
-    pub fn deadline(&self) -> Option<(Tick, &'static str)> {
-        let ends = self.turns.values().map(Turn::ends);
-        ends.min().map(|at| (at, "key rotation"))
+    pub fn waits(&self) -> impl Iterator<Item = Wait> {
+        self.rekeyings.iter().map(|([host, peer], rekeying)| {
+            Wait::new("IPsec to connect with a new key", rekeying.ends()).at(*host).with(*peer)
+        })
     }
 }
 

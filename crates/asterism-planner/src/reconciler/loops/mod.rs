@@ -11,11 +11,9 @@ use asterism_model::{
 use self::address_history::AddressHistory;
 use super::{
     base::Context,
-    hosts::{Lanes, Stale, layout},
-    observers::{Observer, Seen},
+    hosts::{Lane, Lanes, Seen, Stale, layout},
 };
 use crate::{
-    Tick,
     loop_guard::{Layout, Layouts, Ledger, Peers, Want, Within},
     scope::Scope,
 };
@@ -28,12 +26,10 @@ pub struct Withholding {
     stalemates: BTreeSet<NetworkId>,
 }
 
-impl Observer for Withholding {
-    fn observe(&mut self, context: &Context, lanes: &mut Lanes, seen: Seen<'_>) {
-        if let Some(picture) = lanes.picture(seen.host) {
-            self.address_history.look(picture, &context.state);
-        }
-        if seen.has_connected || seen.has_new_evidence && !self.stalemates.is_empty() {
+impl Withholding {
+    pub fn observe(&mut self, context: &Context, lanes: &mut Lanes, seen: Seen<'_>) {
+        self.address_history.look(seen.picture, &context.state);
+        if seen.is_new_session || seen.has_new_evidence && !self.stalemates.is_empty() {
             self.reconsider(lanes);
         } else if seen.has_new_evidence {
             // Tunnels that come up or go down change no other host's priorities.
@@ -41,12 +37,6 @@ impl Observer for Withholding {
         }
     }
 
-    fn lose_host(&mut self, _: &Context, lanes: &mut Lanes, _: HostId, _: Tick) {
-        self.reconsider(lanes);
-    }
-}
-
-impl Withholding {
     /// Removes from the target the tunnels that must wait for other hosts.
     pub fn withhold(&self, lanes: &Lanes, host: HostId, target: &mut HostTarget) -> Peers {
         let mut withheld = Peers::new();
@@ -124,7 +114,7 @@ impl Withholding {
 
     /// The priority of tunnels has changed. Schedules the hosts that wait for others, and those that may have
     /// a port to give up for them.
-    fn reconsider(&self, lanes: &mut Lanes) {
+    pub fn reconsider(&self, lanes: &mut Lanes) {
         lanes.invalidate(Stale::Withheld(&Scope::All));
         for network in &self.stalemates {
             self.invalidate_holders(lanes, *network);
@@ -144,8 +134,13 @@ impl Withholding {
 
     /// Updates the ledger with what a host may have, and schedules the hosts that wait for this.
     pub fn learn(&mut self, lanes: &mut Lanes, host: HostId, state: &NetworkState) {
-        let Some(lane) = lanes.get_mut(host) else { return };
-        let Some(mut scope) = lane.holding_mut().take_news() else { return };
+        if let Some(answered) = lanes.get_mut(host).and_then(Lane::take_news) {
+            self.update_ledger(lanes, host, answered, state);
+        }
+    }
+
+    fn update_ledger(&mut self, lanes: &mut Lanes, host: HostId, mut scope: Scope, state: &NetworkState) {
+        let Some(lane) = lanes.get(host) else { return };
         if let Some(picture) = lane.picture() {
             self.address_history.follow(host, picture, lane.is_ready() && !picture.lags, state);
         }
@@ -194,16 +189,13 @@ impl Withholding {
             return;
         }
         for holder in lanes.hosts() {
-            if let Some(lane) = lanes.get_mut(holder) {
-                lane.holding_mut().renew();
-            }
-            self.learn(lanes, holder, state);
+            self.update_ledger(lanes, holder, Scope::none(), state);
         }
     }
 }
 
 fn want(lanes: &Lanes, ledger: Within<'_>, host: HostId, role: PortRole, peer: HostId) -> Want {
-    let answers = lanes.responds(peer);
+    let answers = lanes.is_responsive(peer);
     let works = || answers || lanes.get(host).is_some_and(|lane| lane.is_up(peer));
     match ledger.has(host, peer) {
         true if works() => match role {
@@ -221,5 +213,5 @@ fn is_withheld_anywhere(lanes: &Lanes, network: NetworkId) -> bool {
     answering
         .filter_map(|lane| lane.postponed().withheld.get(&network))
         .flatten()
-        .any(|peer| lanes.responds(*peer))
+        .any(|peer| lanes.is_responsive(*peer))
 }

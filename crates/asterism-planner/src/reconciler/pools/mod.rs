@@ -8,17 +8,17 @@ use std::{
 };
 
 use asterism_model::{
-    BfdState, CallOutcome, Host, HostId, NetworkId, NetworkState, ObservedPool, Operation, PoolCall, PoolId,
+    CallOutcome, Host, HostId, NetworkId, NetworkState, ObservedPool, Operation, PoolCall, PoolId,
     PoolInventory, TunnelStatus,
 };
 
 use super::{
     base::{Action, Context, Outbox, ProposalOutcome},
     hosts::{Lane, Lanes},
-    observers::{Observer, Seen},
 };
 use crate::{
     SessionEvidence, Settings, Tick,
+    evidence::TunnelEvidence,
     pools::{Obstacle, PoolLane, PoolSession, difference, down, extension, pool_target},
     timing,
 };
@@ -28,16 +28,6 @@ pub struct Pools {
     pools: BTreeMap<PoolId, PoolLane>,
     /// Pools to compare.
     due: BTreeSet<PoolId>,
-}
-
-impl Observer for Pools {
-    fn observe(&mut self, context: &Context, _: &mut Lanes, seen: Seen<'_>) {
-        self.follow_host(context, seen.host, seen.now);
-    }
-
-    fn lose_host(&mut self, context: &Context, _: &mut Lanes, host: HostId, now: Tick) {
-        self.follow_host(context, host, now);
-    }
 }
 
 impl Pools {
@@ -91,7 +81,7 @@ impl Pools {
     }
 
     /// The tunnels of a host may have changed, which its pool shows in `tunnel.status`.
-    fn follow_host(&mut self, context: &Context, host: HostId, now: Tick) {
+    pub fn follow_host(&mut self, context: &Context, host: HostId, now: Tick) {
         let pool = context.state.hosts().get(&host).map(|host| host.pool);
         if let Some(lane) = pool.and_then(|pool| self.pools.get_mut(&pool)) {
             lane.look_by(now + timing::STATUS_DELAY);
@@ -287,17 +277,13 @@ fn tunnel_status(lanes: &Lanes, host: HostId, network: NetworkId, now: Tick) -> 
             awaited => not_active(conflict.to_string(), awaited.is_some()),
         };
     }
-    let bridges = lane.picture().into_iter().flat_map(|picture| picture.bridges.values());
-    let bridges = bridges.filter(|bridge| bridge.network == Some(network));
-    let ports: Vec<_> = bridges.flat_map(|bridge| bridge.ports.values()).collect();
-    let mut states = ports.iter().flat_map(|port| port.interfaces.values()).map(|it| it.bfd_state);
-    let works = |state| matches!(state, BfdState::Up | BfdState::Drained);
-    let is_active = states.any(works);
+    let view = lanes.view(network, host)?;
+    let is_active = view.tunnels().any(TunnelEvidence::lives);
     if !is_active && !lane.is_settled() {
         return None;
     }
     // The only host of a network has no tunnels, and misses none.
-    Some(TunnelStatus { is_active: is_active || ports.is_empty(), ..TunnelStatus::default() })
+    Some(TunnelStatus { is_active: is_active || view.peers().next().is_none(), ..TunnelStatus::default() })
 }
 
 /// Keeps live hosts enabled that were enabled before. Returns whether this changed any.

@@ -3,24 +3,24 @@
 //! A bond uses any member that is up, and stays there. The leader selects a member by draining all others, in
 //! the steps of [`steps`]. No step is in the log: a new leader removes all drains and starts again.
 //!
-//! The announcements of two hosts may cross if one is below the other. So the hosts of one rank turn at a
-//! time, from the root down, and none turns during a planned move or a conversion.
+//! The announcements of two hosts may cross if one is below the other. So the hosts of one rank move at a
+//! time, from the root down, and none moves during a planned move or a conversion.
 
 mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use asterism_model::{HostId, HostTarget, NetworkId, PortRole, Rank};
+use asterism_model::{HostId, NetworkId, PortRole, Rank, TargetBridge};
 
-use self::steps::{Situation, Turn};
+use self::steps::{Move, Situation};
+use super::orders::Order;
 use crate::{
     FlapDamping, Tick,
+    evidence::View,
     links::Fabric,
-    loop_guard::Peers,
     reconciler::{
-        base::Context,
-        hosts::{Lanes, Stale},
-        observers::{Observer, Seen},
+        base::{Context, Wait},
+        hosts::{Lanes, Seen, Stale},
     },
     scope::Scope,
 };
@@ -28,40 +28,34 @@ use crate::{
 #[derive(Default)]
 pub struct Steering {
     /// The hosts that do not simply use their first uplink.
-    turns: BTreeMap<NetworkId, Turns>,
-    /// How often each host was steered since the network's choices got this revision.
+    moves: BTreeMap<NetworkId, Moves>,
+    /// By network: the revision of its choices, and how often each host was steered since.
     flaps: BTreeMap<NetworkId, (u64, BTreeMap<HostId, FlapDamping>)>,
-    /// The networks to examine, each with the hosts that may need a turn now.
+    /// The networks to examine, each with the hosts that may need a move now.
     due: BTreeMap<NetworkId, BTreeSet<HostId>>,
     due_at: Option<Tick>,
     /// The earliest end of a step in each network.
     deadlines: BTreeMap<NetworkId, Tick>,
 }
 
-type Turns = BTreeMap<HostId, Turn>;
-
-impl Observer for Steering {
-    fn observe(&mut self, context: &Context, lanes: &mut Lanes, seen @ Seen { host, now, .. }: Seen<'_>) {
-        let Some(after) = lanes.picture(host) else { return };
-        let Some(before) = seen.before.filter(|_| !seen.has_connected) else {
-            return self.reconsider(context, host, &Scope::All, now);
-        };
-        for (uuid, bridge) in &after.bridges {
-            let is_same = before.bridges.get(uuid) == Some(bridge);
-            let Some(network) = bridge.network else { continue };
-            let turns = || self.turns.get(&network).is_some_and(|turns| turns.contains_key(&host));
-            if !is_same || before.lags != after.lags && turns() {
-                self.schedule(network, Some(host), now + context.settings.plan_delay);
-            }
-        }
-    }
-
-    fn lose_host(&mut self, _: &Context, _: &mut Lanes, _: HostId, now: Tick) {
-        self.reconsider_turns(now);
-    }
-}
+type Moves = BTreeMap<HostId, Move>;
 
 impl Steering {
+    pub fn observe(&mut self, context: &Context, seen @ Seen { host, picture, now, .. }: Seen<'_>) {
+        let Some(before) = seen.before.filter(|_| !seen.is_new_session) else {
+            return self.reconsider(context, host, &Scope::All, now);
+        };
+        let soon = now + context.settings.plan_delay;
+        for (uuid, bridge) in &picture.bridges {
+            let Some(network) = bridge.network else { continue };
+            let is_moving = || self.moves.get(&network).is_some_and(|moves| moves.contains_key(&host));
+            if before.bridges.get(uuid) != Some(bridge) || before.lags != picture.lags && is_moving() {
+                self.schedule(network, Some(host), soon);
+            }
+        }
+        seen.changed.iter().for_each(|[_, tunnel]| self.schedule(tunnel.network, Some(host), soon));
+    }
+
     /// The host's uplinks in these networks may have changed.
     pub fn reconsider(&mut self, context: &Context, host: HostId, scope: &Scope, at: Tick) {
         match scope {
@@ -75,9 +69,9 @@ impl Steering {
         }
     }
 
-    /// Something has changed that any turn may depend on.
-    pub fn reconsider_turns(&mut self, at: Tick) {
-        for network in self.turns.keys().copied().collect::<Vec<_>>() {
+    /// Something has changed that any move may depend on.
+    pub fn reconsider_moves(&mut self, at: Tick) {
+        for network in self.moves.keys().copied().collect::<Vec<_>>() {
             self.schedule(network, None, at);
         }
     }
@@ -100,7 +94,7 @@ impl Steering {
         }
         let (targets, timeouts) = (context.targets(), &context.settings.timeouts);
         for (network, hosts) in std::mem::take(&mut self.due) {
-            let before = self.turns.remove(&network).unwrap_or_default();
+            let before = self.moves.remove(&network).unwrap_or_default();
             let after = match targets.fabric(network) {
                 Some(fabric) => self.examine(
                     &Situation { fabric: &fabric, budget: targets.budget(), lanes, network, timeouts, now },
@@ -109,25 +103,25 @@ impl Steering {
                 ),
                 None => {
                     self.flaps.remove(&network);
-                    Turns::new()
+                    Moves::new()
                 }
             };
             let (had, have) = (changed_rows(&before), changed_rows(&after));
             for (host, _) in had.symmetric_difference(&have) {
                 lanes.invalidate(Stale::Networks(*host, Scope::of(network)));
             }
-            // A host whose turn is due waits for the end of another one.
-            match after.values().filter_map(Turn::deadline).filter(|at| *at > now).min() {
+            // A host whose move is due waits for the end of another one.
+            match after.values().filter_map(Move::deadline).filter(|at| *at > now).min() {
                 Some(at) => self.deadlines.insert(network, at),
                 None => self.deadlines.remove(&network),
             };
             if !after.is_empty() {
-                self.turns.insert(network, after);
+                self.moves.insert(network, after);
             }
         }
     }
 
-    fn examine(&mut self, situation: &Situation<'_>, before: &Turns, mut hosts: BTreeSet<HostId>) -> Turns {
+    fn examine(&mut self, situation: &Situation<'_>, before: &Moves, mut hosts: BTreeSet<HostId>) -> Moves {
         let Situation { fabric, network, now, .. } = *situation;
         let revision = fabric.topology().revision;
         let flaps = self.flaps.remove(&network).filter(|(known, _)| *known == revision);
@@ -137,57 +131,62 @@ impl Steering {
             let flaps = flaps.get(&host).copied().unwrap_or_default();
             Some((host, situation.next(fabric.takes_part(host)?, before.get(&host), flaps)?))
         };
-        let mut turns: Turns = hosts.into_iter().filter_map(next).collect();
-        let rank = next_rank(fabric, &turns, now);
-        for (host, turn) in turns.iter_mut().filter(|(_, turn)| turn.is_due(now)) {
-            if let Some(its) = fabric.takes_part(*host).filter(|its| fabric.rank(its) == rank) {
-                *turn = situation.begin(its, turn);
+        let mut moves: Moves = hosts.into_iter().filter_map(next).collect();
+        let rank = next_rank(fabric, &moves, now);
+        for (host, bond) in moves.iter_mut().filter(|(_, bond)| bond.is_due(now)) {
+            if let Some(its) =
+                fabric.takes_part(*host).filter(|its| bond.leaves_patch() || fabric.rank(its) == rank)
+            {
+                *bond = situation.begin(its, bond);
                 flaps.entry(*host).or_default().add(now, now);
             }
         }
         if !flaps.is_empty() {
             self.flaps.insert(network, (revision, flaps));
         }
-        turns
+        moves
     }
 
-    /// Opens the bond and drains the downlinks of a host's target as the turns require. Returns the hosts
-    /// whose turns change it.
-    pub fn steer(&self, target: &mut HostTarget) -> Peers {
-        let (host, mut steered) = (target.host, Peers::new());
-        for bridge in target.bridges.values_mut() {
-            let Some(turns) = self.turns.get(&bridge.network) else { continue };
-            for port in bridge.ports.values_mut() {
-                if port.tunnels.len() > 1 && turns.get(&host).is_some_and(Turn::is_open) {
-                    port.is_open = true;
-                    steered.entry(bridge.network).or_default().insert(host);
-                }
-                for tunnel in port.tunnels.iter_mut().filter(|_| port.role == PortRole::Downlink) {
-                    let is_drained = turns.get(&tunnel.peer).is_some_and(|turn| turn.drained.contains(&host));
-                    if let Some(bfd) = tunnel.bfd.as_mut().filter(|_| is_drained) {
-                        bfd.is_drained = true;
-                        steered.entry(bridge.network).or_default().insert(tunnel.peer);
-                    }
-                }
-            }
+    /// The orders for a host's own move, and for those of the hosts below it.
+    pub fn orders(&self, host: HostId, view: View<'_>, bridge: &TargetBridge) -> Vec<Order> {
+        let Some(moves) = self.moves.get(&view.network) else { return Vec::new() };
+        let downlinks = bridge.ports.values().filter(|port| port.role == PortRole::Downlink);
+        let below = downlinks.flat_map(|port| &port.tunnels).map(|tunnel| tunnel.peer);
+        let drained = below.filter(|below| moves.get(below).is_some_and(|bond| bond.drained.contains(&host)));
+        let own = moves.get(&host).and_then(|bond| bond.order(view));
+        drained.map(|below| Order::Drain { below }).chain(own).collect()
+    }
+
+    /// A bond was told its member. If it stays on its patch, its move starts again.
+    pub fn selected(&mut self, network: NetworkId, host: HostId, now: Tick) {
+        let Some(moves) = self.moves.get_mut(&network) else { return };
+        if moves.get(&host).is_some_and(Move::selects) {
+            moves.remove(&host);
+            self.schedule(network, Some(host), now);
         }
-        steered
+    }
+
+    pub fn waits(&self) -> impl Iterator<Item = Wait> {
+        self.moves.iter().flat_map(|(network, moves)| {
+            moves.iter().map(|(host, bond)| bond.wait().at(*host).within(*network))
+        })
     }
 }
 
-/// The rank whose hosts may turn: that of those which do, or else the first with a turn that is due.
-fn next_rank(fabric: &Fabric<'_>, turns: &Turns, now: Tick) -> Option<Rank> {
-    let first = |is_meant: &dyn Fn(&Turn) -> bool| {
-        let hosts = turns.iter().filter(|(_, turn)| is_meant(turn));
+/// The rank whose hosts may move: that of those which do, or else the first with a move that is due.
+fn next_rank(fabric: &Fabric<'_>, moves: &Moves, now: Tick) -> Option<Rank> {
+    let first = |is_meant: &dyn Fn(&Move) -> bool| {
+        let hosts = moves.iter().filter(|(_, bond)| is_meant(bond));
         hosts.filter_map(|(host, _)| fabric.rank(fabric.takes_part(*host)?)).min()
     };
-    first(&Turn::is_open).or_else(|| first(&|turn| turn.is_due(now)))
+    first(&Move::is_open).or_else(|| first(&|bond| bond.is_due(now) && !bond.leaves_patch()))
 }
 
-/// The hosts whose rows differ from their targets, each with the host whose turn causes this.
-fn changed_rows(turns: &Turns) -> BTreeSet<(HostId, HostId)> {
-    let rows = turns.iter().flat_map(|(host, turn)| {
-        turn.drained.iter().copied().chain(turn.is_open().then_some(*host)).map(|changed| (changed, *host))
+/// The hosts whose rows differ from their targets, each with the host whose move causes this.
+fn changed_rows(moves: &Moves) -> BTreeSet<(HostId, HostId)> {
+    let rows = moves.iter().flat_map(|(host, bond)| {
+        let own = (bond.is_open() || bond.selects()).then_some(*host);
+        bond.drained.iter().copied().chain(own).map(|changed| (changed, *host))
     });
     rows.collect()
 }

@@ -7,6 +7,8 @@
 //! | opening | opens | all but the better and the active one | the host shows both |
 //! | draining | is open | all but the better one | the bond sends through it |
 //! | settling | is open | none | other switches have learned the new path |
+//! | on patch | sends into a gateway's VLAN | none | its tunnel has worked long enough |
+//! | selecting | is told to use the tunnel | none | the transaction is sent |
 //!
 //! A step ends at once if the better uplink fails or a host that it needs stops answering.
 
@@ -17,14 +19,18 @@ use asterism_model::{BfdState, Host, HostId, NetworkId};
 use crate::{
     Budget, FlapDamping, HealthTimeouts, Tick,
     detour::{Detour, WayBack, detour},
-    evidence::View,
+    evidence::{Member, View},
     links::Fabric,
-    reconciler::hosts::{Lane, Lanes},
+    reconciler::{
+        base::Wait,
+        bonds::orders::Order,
+        hosts::{Lane, Lanes},
+    },
     timing,
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Turn {
+pub struct Move {
     step: Step,
     /// The uplink that the bond should use.
     to: HostId,
@@ -44,9 +50,11 @@ enum Step {
     Opening,
     Draining,
     Settling,
+    OnPatch,
+    Selecting,
 }
 
-impl Turn {
+impl Move {
     fn new(step: Step, to: HostId, until: Tick) -> Self {
         Self { step, to, until, drained: Vec::new() }
     }
@@ -57,11 +65,40 @@ impl Turn {
 
     /// Whether it has waited long enough.
     pub fn is_due(&self, now: Tick) -> bool {
-        self.step == Step::Waiting && self.until <= now
+        matches!(self.step, Step::Waiting | Step::OnPatch) && self.until <= now
     }
 
     pub fn deadline(&self) -> Option<Tick> {
-        (!matches!(self.step, Step::Overdue | Step::Stuck)).then_some(self.until)
+        (!matches!(self.step, Step::Overdue | Step::Stuck | Step::Selecting)).then_some(self.until)
+    }
+
+    /// Such a move opens no bond, and waits for no other host.
+    pub fn leaves_patch(&self) -> bool {
+        matches!(self.step, Step::OnPatch | Step::Selecting)
+    }
+
+    pub fn selects(&self) -> bool {
+        self.step == Step::Selecting
+    }
+
+    /// The order for the bond itself.
+    pub fn order(&self, view: View<'_>) -> Option<Order> {
+        if self.selects() && !view.picture.lags && !view.runs_lacp() {
+            return Some(Order::Select(Member::Tunnel(view.tunnel_beside_patch()?)));
+        }
+        self.is_open().then_some(Order::Open)
+    }
+
+    pub fn wait(&self) -> Wait {
+        let what = match self.step {
+            Step::Starting | Step::Overdue => "this first uplink to come up",
+            Step::Stuck => "a working path before its bond returns to this uplink",
+            Step::Waiting | Step::OnPatch => "this uplink to stay up before its bond returns to it",
+            Step::Opening => "its bond to open before it returns to this uplink",
+            Step::Draining | Step::Selecting => "its bond to return to this uplink",
+            Step::Settling => "other switches to learn that its bond has returned to this uplink",
+        };
+        Wait::new(what, self.deadline()).with(self.to)
     }
 }
 
@@ -76,52 +113,59 @@ pub struct Situation<'a> {
 }
 
 impl Situation<'_> {
-    /// The host's turn after the latest pictures. `None`: it needs none.
-    pub fn next(&self, host: &Host, turn: Option<&Turn>, flaps: FlapDamping) -> Option<Turn> {
+    /// The host's move after the latest pictures. `None`: it needs none.
+    pub fn next(&self, host: &Host, bond: Option<&Move>, flaps: FlapDamping) -> Option<Move> {
         let its = self.view(host.id)?;
-        if let Some(start) = self.start(host, its, turn) {
+        if let Some(start) = self.start(host, its, bond) {
             return Some(start);
         }
         let (now, is_calm) = (self.now, self.fabric.is_calm());
-        let running = turn.filter(|turn| is_calm && turn.is_open() && turn.until > now);
+        if let Some(to) = its.tunnel_beside_patch() {
+            let first = Move::new(Step::OnPatch, to, now + flaps.extend_timeout(timing::PATCH_HOLD, now));
+            return Some(bond.filter(|bond| bond.leaves_patch()).cloned().unwrap_or(first));
+        }
+        let running = bond.filter(|bond| is_calm && bond.is_open() && bond.until > now);
         match running {
-            Some(turn) if turn.step == Step::Settling => return Some(turn.clone()),
-            Some(turn) if its.sends_by(turn.to) => {
-                return Some(Turn::new(Step::Settling, turn.to, now + self.timeouts.settle));
+            Some(bond) if bond.step == Step::Settling => return Some(bond.clone()),
+            Some(bond) if its.sends_by(bond.to) => {
+                return Some(Move::new(Step::Settling, bond.to, now + self.timeouts.settle));
             }
             Some(_) | None => {}
         }
         let found = detour(self.fabric, &|host| self.view(host), host);
         let Some(Detour { way_back: WayBack::To(to), .. }) = found.filter(|_| is_calm) else {
             // While a bond changes, its switch may report no active member.
-            let is_changing = |turn: &&Turn| found.is_none() && self.is_ready(host, its, turn.to);
-            let stuck = found.map(|found| Turn::new(Step::Stuck, found.first, now));
+            let is_changing = |bond: &&Move| found.is_none() && self.is_ready(host, its, bond.to);
+            let stuck = found.map(|found| Move::new(Step::Stuck, found.first, now));
             return running.filter(is_changing).cloned().or(stuck);
         };
-        let goes_on = running.or(turn.filter(|turn| turn.step == Step::Waiting)).filter(|turn| turn.to == to);
-        let Some(turn) = goes_on else {
-            return Some(Turn::new(Step::Waiting, to, now + flaps.extend_timeout(timing::BOND_HOLD, now)));
+        let goes_on = running.or(bond.filter(|bond| bond.step == Step::Waiting)).filter(|bond| bond.to == to);
+        let Some(bond) = goes_on else {
+            return Some(Move::new(Step::Waiting, to, now + flaps.extend_timeout(timing::BOND_HOLD, now)));
         };
         let is_left = |peer: &HostId| its.link(*peer) != Some(BfdState::Up);
-        let has_opened = !its.is_closed() && !its.picture.lags && turn.drained.iter().all(is_left);
-        Some(match turn.step == Step::Opening && has_opened {
-            true => Turn {
+        let has_opened = !its.is_closed() && !its.picture.lags && bond.drained.iter().all(is_left);
+        Some(match bond.step == Step::Opening && has_opened {
+            true => Move {
                 drained: self.others(host, to),
-                ..Turn::new(Step::Draining, to, now + timing::BOND_STEP)
+                ..Move::new(Step::Draining, to, now + timing::BOND_STEP)
             },
-            false => turn.clone(),
+            false => bond.clone(),
         })
     }
 
-    /// The first step of a turn that is due. Idle uplinks are drained first, so that the bond changes once.
-    pub fn begin(&self, host: &Host, turn: &Turn) -> Turn {
-        let mut drained = self.others(host, turn.to);
+    /// The first step of a move that is due. Idle uplinks are drained first, so that the bond changes once.
+    pub fn begin(&self, host: &Host, bond: &Move) -> Move {
+        if bond.leaves_patch() {
+            return Move::new(Step::Selecting, bond.to, self.now);
+        }
+        let mut drained = self.others(host, bond.to);
         drained.retain(|peer| !self.view(host.id).is_some_and(|its| its.sends_by(*peer)));
-        Turn { drained, ..Turn::new(Step::Opening, turn.to, self.now + timing::BOND_STEP) }
+        Move { drained, ..Move::new(Step::Opening, bond.to, self.now + timing::BOND_STEP) }
     }
 
-    /// The turn of a host that has no working uplink, and is about to get its first one.
-    fn start(&self, host: &Host, its: View<'_>, turn: Option<&Turn>) -> Option<Turn> {
+    /// The move of a host that has no working uplink, and is about to get its first one.
+    fn start(&self, host: &Host, its: View<'_>, bond: Option<&Move>) -> Option<Move> {
         let uplinks = self.fabric.uplinks(host);
         let [first, _, ..] = uplinks[..] else { return None };
         let has = |state| uplinks.iter().any(|uplink| its.link(*uplink) == Some(state));
@@ -130,18 +174,18 @@ impl Situation<'_> {
         if has(BfdState::Up) || !self.fabric.is_calm() || !self.has_switch(host.id) || !is_expected {
             return None;
         }
-        match turn.filter(|turn| turn.to == first && matches!(turn.step, Step::Starting | Step::Overdue)) {
-            Some(turn) if turn.until <= self.now => Some(Turn::new(Step::Overdue, first, turn.until)),
-            Some(turn) => Some(Turn { drained: self.others(host, first), ..turn.clone() }),
+        match bond.filter(|bond| bond.to == first && matches!(bond.step, Step::Starting | Step::Overdue)) {
+            Some(bond) if bond.until <= self.now => Some(Move::new(Step::Overdue, first, bond.until)),
+            Some(bond) => Some(Move { drained: self.others(host, first), ..bond.clone() }),
             // A tunnel without a reported state may work.
             None if its.link(first).is_some() || has(BfdState::Unreported) => None,
             None => {
-                let starting = Turn::new(
+                let starting = Move::new(
                     Step::Starting,
                     first,
                     self.now + timing::BOND_START + self.interval(host.id, first) * 2,
                 );
-                Some(Turn { drained: self.others(host, first), ..starting })
+                Some(Move { drained: self.others(host, first), ..starting })
             }
         }
     }
@@ -161,7 +205,7 @@ impl Situation<'_> {
 
     /// Whether the host answers, and its switch runs.
     fn has_switch(&self, host: HostId) -> bool {
-        self.lanes.responds(host) && self.view(host).is_some_and(|its| its.picture.ovs_version.is_some())
+        self.lanes.is_responsive(host) && self.view(host).is_some_and(|its| its.picture.ovs_version.is_some())
     }
 
     fn view(&self, host: HostId) -> Option<View<'_>> {

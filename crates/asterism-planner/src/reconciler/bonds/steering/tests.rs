@@ -101,7 +101,7 @@ fn a_bond_returns_later_after_each_flap() {
 }
 
 #[test]
-fn hosts_of_different_ranks_turn_one_after_the_other() {
+fn hosts_of_different_ranks_move_one_after_the_other() {
     let mut world = world();
     for (host, uplink) in [(LEAF, CENTER), (STANDBY, CENTER), (CENTER, ROOT)] {
         world.set_link_cut(host, uplink, true);
@@ -151,7 +151,7 @@ fn link_local_frames_resume_only_when_the_switch_below_has_closed_its_bond() {
 }
 
 #[test]
-fn no_bond_turns_while_an_uplink_can_not_be_drained() {
+fn no_bond_moves_while_an_uplink_can_not_be_drained() {
     let mut world = world();
     world.set_reachable(STANDBY, false);
     flap(&mut world, LEAF, CENTER);
@@ -163,7 +163,7 @@ fn no_bond_turns_while_an_uplink_can_not_be_drained() {
 }
 
 #[test]
-fn a_turn_ends_when_its_uplink_fails_or_its_leader_is_replaced() {
+fn a_move_ends_when_its_uplink_fails_or_its_leader_is_replaced() {
     for is_replaced in [false, true] {
         for delay in 1..40 {
             let mut world = world();

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use asterism_model::{HostId, NetworkId};
 
 use super::{Lane, postponed::Postponed};
-use crate::{loop_guard::Peers, scope::Scope};
+use crate::scope::Scope;
 
 impl Lane {
     pub fn schedule(&mut self, scope: Scope) {
@@ -33,12 +33,5 @@ impl Lane {
     /// Sets what a comparison has left to do.
     pub fn set_agenda(&mut self, scope: Scope) {
         self.agenda = scope;
-    }
-
-    /// Replaces the uplinks of its open bonds within a scope, and returns the earlier ones.
-    pub fn replace_open(&mut self, scope: &Scope, open: Peers) -> Peers {
-        let before = self.open.extract_if(.., |network, _| scope.contains(*network)).collect();
-        self.open.extend(open);
-        before
     }
 }

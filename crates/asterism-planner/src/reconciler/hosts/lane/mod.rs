@@ -8,28 +8,26 @@ mod access;
 mod accessors;
 mod agenda;
 mod postponed;
+mod status;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use asterism_model::{Fence, HostId, NetworkId, ObservedHost, Outcome, StoredFence};
+use asterism_model::{Fence, HostId, NetworkId, Outcome, StoredFence};
 
-use super::{duplicates::Twin, holding::Holding, phase::Phase, recall::Recall, rows, sentinels::Suspects};
+use super::{holding::Holding, phase::Phase, rows};
 use crate::{
     Conflict, HostEvidence, Path, Picture, SessionEvidence, Settings, Tick,
-    loop_guard::{Layouts, Peers},
-    reconciler::{
-        base::{ClaimOutcome, Leadership, Superseded},
-        flush::MacFlushes,
-    },
+    loop_guard::Layouts,
+    reconciler::base::{ClaimOutcome, Leadership, Superseded},
     scope::Scope,
     timing,
 };
 
 pub use self::access::HostAccess;
-pub use self::postponed::Postponed;
+pub use self::{postponed::Postponed, status::LaneStatus};
 
 /// A host in the reconciler.
 #[derive(Debug)]
@@ -41,10 +39,6 @@ pub struct Lane {
     given_up_alive: Option<Tick>,
     /// The latest picture. Kept when the session is lost, as the last known content of the host.
     picture: Option<Arc<Picture>>,
-    recall: Recall,
-    suspects: Suspects,
-    /// Tunnels whose BFD has never been up at this end, by network and peer, since they were first seen.
-    coming: BTreeMap<(NetworkId, HostId), Tick>,
     /// Since when the switch has not applied the rows.
     lags_since: Option<Tick>,
     /// Whether the log has confirmed our leadership since the host was first seen without a fence.
@@ -55,10 +49,6 @@ pub struct Lane {
     /// The networks to compare when the lane is ready.
     agenda: Scope,
     postponed: Postponed,
-    /// The uplinks of its bonds that are open or should be, while the leader can close them.
-    open: Peers,
-    twin: Twin,
-    flushes: MacFlushes,
     /// Conflicts with foreign rows.
     conflicts: BTreeSet<Conflict>,
     /// Networks whose bridge the pool still has to create on this host, and since when.
@@ -77,18 +67,12 @@ impl Lane {
             evidence: HostEvidence::new(session),
             given_up_alive: None,
             picture: None,
-            recall: Recall::default(),
-            suspects: Suspects::default(),
-            coming: BTreeMap::new(),
             lags_since: None,
             is_confirmed: false,
             sent_revision: 0,
             holding: Holding::default(),
             agenda: Scope::All,
             postponed: Postponed::default(),
-            open: Peers::new(),
-            twin: Twin::default(),
-            flushes: MacFlushes::default(),
             conflicts: BTreeSet::new(),
             awaits_pool: BTreeMap::new(),
             refusals: 0,
@@ -117,18 +101,10 @@ impl Lane {
     }
 
     /// Takes over a picture. Returns whether the evidence has changed.
-    pub fn observe(&mut self, picture: Arc<ObservedHost>, leadership: Leadership, now: Tick) -> bool {
-        let (picture, before) = (self.twin.own_rows(picture), self.picture.as_deref());
-        let picture = self.recall.complete(picture, before.map(|before| &**before), now);
-        let picture = Picture::after(before, picture);
+    pub fn observe(&mut self, picture: Arc<Picture>, leadership: Leadership, now: Tick) -> bool {
         let before = self.picture.is_some().then_some(&self.evidence.paths);
-        let paths = rows::paths(&picture, before, now);
-        let session = match self.evidence.session {
-            SessionEvidence::Up { since } => SessionEvidence::Up { since },
-            SessionEvidence::Awaited { .. } | SessionEvidence::Down { .. } => {
-                SessionEvidence::Up { since: now }
-            }
-        };
+        let paths = picture.tunnels().paths(before, now);
+        let session = self.open_session(now);
         // A leader that sees carriers for the first time does not know their age.
         let carriers_before = self.picture.as_deref().map(rows::carriers_of).unwrap_or_default();
         let has_new_carriers = rows::carriers_of(&picture) != carriers_before;
@@ -138,9 +114,7 @@ impl Lane {
             HostEvidence { session, paths, agreeing_since, given_up: None, ..self.evidence.clone() };
         let has_other_vlans = self.picture.as_ref().is_some_and(|it| it.site_bridges != picture.site_bridges);
         let is_news = evidence != self.evidence || has_other_vlans;
-        self.coming = rows::coming(&picture, &self.coming, now);
         self.lags_since = picture.lags.then(|| self.lags_since.unwrap_or(now));
-        self.flushes.note(&picture, now);
         self.evidence = evidence;
         let changed = match &self.picture {
             Some(before) => rows::changed(before, &picture),
@@ -151,6 +125,10 @@ impl Lane {
             self.holding.show(picture.layouts(), picture.lags);
         }
         self.agenda.extend(changed);
+        // Comparisons do not otherwise depend on BFD, or on the member that a bond uses.
+        let assumed =
+            self.picture.iter().chain([&picture]).flat_map(|picture| picture.tunnels().assumptions());
+        assumed.for_each(|((network, _), _)| self.agenda.add(*network));
         if lagged && !picture.lags {
             self.agenda.extend(Scope::Networks(picture.unfinished().collect()));
         }
@@ -159,13 +137,29 @@ impl Lane {
             self.is_confirmed = false;
             self.retry_claim(now);
         }
-        self.picture = Some(Arc::new(picture));
+        self.picture = Some(picture);
         self.follow_fence(is_same_fence, leadership, now);
         is_news
     }
 
-    pub fn set_twin(&mut self, twin: Twin) {
-        self.twin = twin;
+    fn open_session(&self, now: Tick) -> SessionEvidence {
+        if self.evidence.answers() {
+            self.evidence.session.clone()
+        } else {
+            SessionEvidence::Up { since: now }
+        }
+    }
+
+    /// The host answers with the database of another host. So it has no picture, no tunnels and no VMs.
+    /// Returns whether this is new.
+    pub fn block_duplicate(&mut self, why: String, now: Tick) -> bool {
+        let is_new = self.picture.is_some() || !self.evidence.answers();
+        self.evidence = HostEvidence::new(self.open_session(now));
+        (self.picture, self.lags_since) = (None, None);
+        self.holding.show(Layouts::new(), false);
+        self.holding.mark_known();
+        self.block(why);
+        is_new
     }
 
     /// Records the verdict of a plan: why the host is dead, if it is.
@@ -193,10 +187,6 @@ impl Lane {
     }
 
     fn follow_fence(&mut self, is_same: bool, leadership: Leadership, now: Tick) {
-        if let Some(why) = self.twin.why() {
-            self.holding.mark_known();
-            return self.bar(why.to_owned());
-        }
         let stored = self.stored_fence();
         if leadership.wrote(&stored).is_none() {
             self.holding.mark_unknown();
@@ -236,15 +226,11 @@ impl Lane {
     pub fn unclaim(&mut self, not_before: Tick) {
         self.phase = Phase::Unclaimed { not_before };
         self.agenda = Scope::All;
-        self.flushes.take_back();
     }
 
     /// The session is lost. Returns whether this is new.
     pub fn lose_session(&mut self, why: String, now: Tick) -> bool {
         self.given_up_alive = None;
-        self.recall.end();
-        self.suspects.end();
-        self.open.clear();
         self.phase = Phase::Disconnected;
         self.is_confirmed = false;
         self.last_error = Some(why.clone());
@@ -320,7 +306,7 @@ impl Lane {
                 self.sent_revision = self.sent_revision.max(stored.revision);
                 self.unclaim(now + settings.shortest_pause);
             }
-            ClaimOutcome::Refused(stored) => self.bar(match stored {
+            ClaimOutcome::Refused(stored) => self.block(match stored {
                 StoredFence::Present(fence) => format!("claimed by another cluster, {}", fence.cluster),
                 StoredFence::Malformed(text) => format!("its fence is invalid: `{text}`"),
                 StoredFence::Absent => "it refused the claim".into(),
@@ -333,8 +319,7 @@ impl Lane {
         Ok(())
     }
 
-    fn bar(&mut self, why: String) {
-        self.open.clear();
+    fn block(&mut self, why: String) {
         self.last_error = Some(why.clone());
         self.evidence.blocked = Some(why.clone());
         self.phase = Phase::Blocked { why };
@@ -358,6 +343,11 @@ impl Lane {
         fence
     }
 
+    /// Whether it waits for the answer to the transaction with this fence.
+    pub fn is_in_flight(&self, sent: Fence) -> bool {
+        matches!(self.phase, Phase::InFlight { fence, .. } if fence == sent)
+    }
+
     pub fn take_outcome(
         &mut self,
         answered: Fence,
@@ -366,14 +356,13 @@ impl Lane {
         settings: &Settings,
         now: Tick,
     ) {
-        if !matches!(self.phase, Phase::InFlight { fence, .. } if fence == answered) {
+        if !self.is_in_flight(answered) {
             return;
         }
         match outcome {
             Outcome::Applied => {
                 self.refusals = 0;
                 self.last_error = None;
-                self.flushes.end();
                 self.look(answered, now + settings.look);
             }
             Outcome::Fenced => self.unclaim(now),
@@ -383,7 +372,6 @@ impl Lane {
                 self.refusals = self.refusals.saturating_add(1);
                 // Nothing was changed.
                 self.holding.take_back();
-                self.flushes.take_back();
                 match leadership.wrote(&self.stored_fence()) {
                     Some(stored) => self.phase = Phase::BackingOff { fence: stored, until },
                     None => self.unclaim(until),
@@ -409,7 +397,7 @@ impl Lane {
 
     /// Records the conflicts that a comparison within `scope` found. Returns whether the evidence has
     /// changed.
-    pub fn note(
+    pub fn record_comparison(
         &mut self,
         scope: &Scope,
         postponed: Postponed,

@@ -1,9 +1,9 @@
 //! Tests one lane: its orders, and its reaction to each answer.
 
-use asterism_model::{ClusterId, HostDiff, HostTarget};
+use asterism_model::{ClusterId, HostDiff};
 use asterism_testkit::FakeHost;
 
-use super::{super::holding::layouts, *};
+use super::*;
 use crate::{FlapDamping, loop_guard::Layout};
 
 fn access() -> HostAccess {
@@ -39,8 +39,7 @@ fn ready() -> (Lane, FakeHost) {
 /// [`ready`] with a transaction in progress.
 fn in_flight() -> (Lane, FakeHost, Fence) {
     let (mut lane, host) = ready();
-    let target = HostTarget { host: HostId(1), revision: 10, bridges: Default::default() };
-    let sent = lane.send(US, target.revision, layouts(&target), NOW);
+    let sent = lane.send(US, 10, Layouts::new(), NOW);
     (lane, host, sent)
 }
 
@@ -51,7 +50,7 @@ fn claim(host: &mut FakeHost, fence: Fence) -> ClaimOutcome {
 }
 
 fn observe(lane: &mut Lane, host: &FakeHost) -> bool {
-    lane.observe(Arc::new(host.rows.clone()), US, NOW)
+    lane.observe(Arc::new(host.rows.clone().into()), US, NOW)
 }
 
 fn take_claim(lane: &mut Lane, sent: Fence, outcome: ClaimOutcome) -> Result<(), Superseded> {
@@ -101,37 +100,8 @@ fn no_two_writes_share_a_fence() {
 #[test]
 fn an_unanswered_write_may_apply_until_the_host_is_claimed_again() {
     let (mut lane, mut host) = ready();
-    let tunnel = asterism_model::Tunnel {
-        name: "at1-2".into(),
-        peer: HostId(2),
-        kind: asterism_model::TunnelKind::Vxlan,
-        local_ip: "10.0.0.1".parse().unwrap(),
-        remote_ip: "10.0.0.2".parse().unwrap(),
-        key: asterism_model::Vni::MIN,
-        protection: asterism_model::Protection::None,
-        bfd: Some(asterism_model::Bfd { interval_ms: 100, is_drained: false, has_address: true }),
-        out_key: None,
-    };
-    let port = asterism_model::TargetPort {
-        name: tunnel.name.clone(),
-        role: asterism_model::PortRole::Uplink,
-        tunnels: vec![tunnel],
-        is_open: false,
-        has_patch: false,
-    };
-    let bridge = asterism_model::TargetBridge {
-        name: "ast1".into(),
-        network: NetworkId(1),
-        owner: asterism_model::BridgeOwner::Ours,
-        adoption: None,
-        datapath: asterism_model::Datapath::System,
-        mtu: 1400,
-        forwards_bpdus: true,
-        ports: [(port.name.clone(), port)].into(),
-        vlan: None,
-    };
-    let target = HostTarget { host: HostId(1), revision: 10, bridges: [(NetworkId(1), bridge)].into() };
-    let sent = lane.send(US, target.revision, layouts(&target), NOW);
+    let layout = [[HostId(2)]].into_iter().collect();
+    let sent = lane.send(US, 10, [(NetworkId(1), layout)].into(), NOW);
     let expected = Some(vec![HostId(2)]);
     assert_eq!(may_hold(&lane), expected);
     take_outcome(&mut lane, sent, Outcome::Unknown("lost".into()));
@@ -151,7 +121,7 @@ fn an_older_picture_does_not_end_the_looking() {
     let before = host.rows.clone();
     assert_eq!(host.transact(sent, &HostDiff::empty(HostId(1), 10)), Outcome::Applied);
     take_outcome(&mut lane, sent, Outcome::Applied);
-    lane.observe(Arc::new(before), US, NOW);
+    lane.observe(Arc::new(before.into()), US, NOW);
     assert!(matches!(lane.phase, Phase::Looking { .. }));
     observe(&mut lane, &host);
     assert_eq!(lane.phase, Phase::Ready { fence: sent });
@@ -164,8 +134,7 @@ fn a_refused_transaction_is_tried_again_after_a_pause_that_grows() {
     let first = Settings::default().shortest_pause;
     assert_eq!(lane.phase, Phase::BackingOff { fence: fence(5, 10), until: NOW + first });
     lane.resume(fence(5, 10));
-    let target = HostTarget { host: HostId(1), revision: 10, bridges: Default::default() };
-    let sent = lane.send(US, target.revision, layouts(&target), NOW);
+    let sent = lane.send(US, 10, Layouts::new(), NOW);
     take_outcome(&mut lane, sent, Outcome::Rejected("constraint violation".into()));
     assert_eq!(lane.phase, Phase::BackingOff { fence: fence(5, 10), until: NOW + first * 2 });
 }

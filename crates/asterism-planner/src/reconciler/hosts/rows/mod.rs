@@ -1,75 +1,13 @@
-//! What the reconciler derives from a picture: the state of the tunnels, and the networks that changed.
+//! Which rows differ between two pictures of a host.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use asterism_model::{
-    BfdState, BridgeOwner, Encapsulation, HostId, NetworkId, ObservedBridge, ObservedHost, ObservedPort,
-    Shared, TextMap,
+    BridgeOwner, Encapsulation, NetworkId, ObservedBridge, ObservedHost, ObservedPort, Shared, TextMap,
     target::{bridge_name, carrier_network},
 };
 
-use crate::{Path, Picture, Tick, scope::Scope};
-
-/// The tunnels to a host's peers, given those of the previous picture. `None`: this leader's first picture.
-pub fn paths(
-    picture: &Picture,
-    before: Option<&BTreeMap<HostId, Path>>,
-    now: Tick,
-) -> BTreeMap<HostId, Path> {
-    let mut best: BTreeMap<HostId, BfdState> = BTreeMap::new();
-    for (_, peer, state) in picture.tunnels() {
-        best.entry(peer).and_modify(|known| *known = (*known).max(state)).or_insert(state);
-    }
-    best.into_iter()
-        .map(|(peer, state)| {
-            let known = before.map(|before| before.get(&peer));
-            let path = match (state, known) {
-                (BfdState::Up | BfdState::Drained, Some(Some(Path::Up { since }))) => {
-                    Path::Up { since: *since }
-                }
-                // A peer that drains its traffic is alive.
-                (BfdState::Up | BfdState::Drained, _) => Path::Up { since: now },
-                // This says nothing about the peer; the peer's own report counts.
-                (BfdState::Unreported, Some(Some(Path::Pending { since }))) => {
-                    Path::Pending { since: *since }
-                }
-                (BfdState::Unreported, _) => Path::Pending { since: now },
-                (BfdState::Down | BfdState::Unknown, Some(Some(Path::Down { since }))) => {
-                    Path::Down { since: *since }
-                }
-                // A switch that restarts has no memory of its earlier state.
-                (BfdState::Down | BfdState::Unknown, Some(Some(Path::Up { .. }))) => {
-                    Path::Down { since: now }
-                }
-                (BfdState::Down | BfdState::Unknown, Some(Some(Path::Pending { since }))) => {
-                    Path::Pending { since: *since }
-                }
-                // A tunnel from before our first picture was created by an earlier leader, and worked.
-                (BfdState::Down, None) => Path::Down { since: now },
-                (BfdState::Unknown, None) | (BfdState::Down | BfdState::Unknown, Some(None)) => {
-                    Path::Pending { since: now }
-                }
-            };
-            (peer, path)
-        })
-        .collect()
-}
-
-/// Tunnels whose BFD has never been up at this end, since they were first seen.
-pub fn coming(
-    picture: &Picture,
-    before: &BTreeMap<(NetworkId, HostId), Tick>,
-    now: Tick,
-) -> BTreeMap<(NetworkId, HostId), Tick> {
-    let is_new = |state| matches!(state, BfdState::Unreported | BfdState::Unknown);
-    let never_up = picture.tunnels().filter(|(_, _, state)| is_new(*state));
-    never_up
-        .map(|(network, peer, _)| {
-            let tunnel = (network, peer);
-            (tunnel, before.get(&tunnel).copied().unwrap_or(now))
-        })
-        .collect()
-}
+use crate::{Picture, scope::Scope};
 
 /// What a host's IPsec daemon gets: the names and options of its carriers.
 pub fn carriers_of(picture: &Picture) -> BTreeSet<(&str, &TextMap)> {

@@ -2,13 +2,15 @@
 
 use std::sync::Arc;
 
-use asterism_model::{HostTarget, RowUuid};
+use asterism_model::{BfdState, HostId, HostTarget, RowUuid};
 use asterism_testkit::{host::empty, observed::observed};
 use proptest::prelude::*;
 
 use super::*;
 use crate::{
+    Tick,
     diff::{diff, diff_within},
+    evidence::{Arrival, TunnelEvidence},
     scope::Scope,
     target,
     testing::state,
@@ -60,13 +62,17 @@ proptest! {
         mut after in observed(wanted()),
     ) {
         after.share(&before);
-        let read = Picture::after(Some(&before.into()), Arc::new(after.clone()));
+        let (state, suspects) = (&state(SCRIPT), Default::default());
+        let arrival = Arrival { state, is_new_session: false, suspects, now: Tick(1) };
+        let read = Picture::after(Some(&before.into()), Arc::new(after.clone()), &arrival);
         let rebuilt = Picture::from(after);
         prop_assert_eq!(read.layouts(), rebuilt.layouts());
-        prop_assert!(read.tunnels().eq(rebuilt.tunnels()));
-        prop_assert!(read.active().eq(rebuilt.active()));
+        let report = |tunnel: &TunnelEvidence| (tunnel.network, tunnel.peer, tunnel.reported);
+        prop_assert!(read.tunnels().all().iter().map(report).eq(rebuilt.tunnels().all().iter().map(report)));
         for network in (0..8).map(NetworkId) {
             prop_assert!(read.ports_of(network).eq(rebuilt.ports_of(network)));
+            let is_assumed = !read.tunnels().assumptions().is_empty();
+            prop_assert!(is_assumed || read.tunnels().active(network) == rebuilt.tunnels().active(network));
         }
     }
 }
@@ -78,41 +84,4 @@ fn a_possible_name_conflict_causes_a_full_comparison() {
     after.foreign_names.insert("at1-2".into());
     assert_eq!(changed(&before, &after), Scope::All);
     assert_ne!(diff(&wanted(), &before).conflicts, diff(&wanted(), &after).conflicts);
-}
-
-/// The state of a path after a picture with that BFD state.
-fn way(state: BfdState, before: Option<Option<Path>>) -> Path {
-    let mut rows = ObservedHost { root: RowUuid(1), ..empty() };
-    let target = wanted();
-    let found = diff(&target, &rows).diff;
-    rows = asterism_testkit::observed::carry_out(&rows, &found);
-    for port in rows.bridges.values_mut().flat_map(|bridge| bridge.ports.values_mut()) {
-        port.interfaces.values_mut().for_each(|interface| interface.bfd_state = state);
-    }
-    let before = before.map(|path| path.into_iter().map(|path| (HostId(2), path)).collect());
-    paths(&rows.into(), before.as_ref(), Tick(9))[&HostId(2)]
-}
-
-#[test]
-fn a_path_keeps_the_time_of_its_last_state_change() {
-    let since = Tick(3);
-    let known = |path| Some(Some(path));
-    assert_eq!(way(BfdState::Up, known(Path::Up { since })), Path::Up { since });
-    assert_eq!(way(BfdState::Up, known(Path::Down { since })), Path::Up { since: Tick(9) });
-    assert_eq!(way(BfdState::Down, known(Path::Up { since })), Path::Down { since: Tick(9) });
-    assert_eq!(way(BfdState::Down, known(Path::Down { since })), Path::Down { since });
-    // Never up since it was made.
-    assert_eq!(way(BfdState::Down, Some(None)), Path::Pending { since: Tick(9) });
-    assert_eq!(way(BfdState::Down, known(Path::Pending { since })), Path::Pending { since });
-    // The database server restarted, and the switch did not reconnect in time.
-    assert_eq!(way(BfdState::Unreported, known(Path::Up { since })), Path::Pending { since: Tick(9) });
-    assert_eq!(way(BfdState::Unreported, known(Path::Pending { since })), Path::Pending { since });
-    // The switch was restarted.
-    assert_eq!(way(BfdState::Unknown, known(Path::Up { since })), Path::Down { since: Tick(9) });
-}
-
-#[test]
-fn a_path_that_is_down_in_a_new_leaders_first_picture_was_up_before() {
-    assert_eq!(way(BfdState::Down, None), Path::Down { since: Tick(9) });
-    assert_eq!(way(BfdState::Unknown, None), Path::Pending { since: Tick(9) });
 }

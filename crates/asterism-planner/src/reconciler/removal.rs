@@ -1,14 +1,20 @@
-//! Decides when a host that was removed, or that its pool no longer lists, is deleted from the state.
+//! Decides when a host or a network is deleted from the state: nothing would remove its rows afterwards.
+//!
+//! This concerns removed hosts, hosts that their pool no longer lists, and released networks.
 
-use asterism_model::{BridgeOwner, FeatureLevel, Host, HostId, NetworkState, ObservedHost, PoolId, XapiPool};
+use asterism_model::{
+    BridgeOwner, FeatureLevel, Host, HostId, NetworkId, NetworkState, ObservedHost, PoolId, PoolNetworkKey,
+    PrivateNetwork, XapiPool,
+};
 
+use super::{
+    base::Wait,
+    hosts::{Duplicates, Lane, Lanes},
+    pools::Pools,
+};
 use crate::{
     SessionEvidence, Tick,
     pools::{PoolSession, leftovers},
-    reconciler::{
-        hosts::{Lane, Lanes},
-        pools::Pools,
-    },
     timing,
 };
 
@@ -16,6 +22,7 @@ use crate::{
 pub struct Removal<'a> {
     pub state: &'a NetworkState,
     pub lanes: &'a Lanes,
+    pub duplicates: &'a Duplicates,
     pub pools: &'a Pools,
 }
 
@@ -29,27 +36,53 @@ impl<'a> Removal<'a> {
         self.is_clean(host.id) && !self.keeps_networks(host.pool, now)
     }
 
-    /// The hosts that can be deleted now without a comparison: those of XCP-ng pools, and twins.
+    /// The hosts that can be deleted now without a comparison: those of XCP-ng pools, and duplicates.
     pub fn due(self, now: Tick) -> impl Iterator<Item = HostId> {
         let unlisted = self.unlisted().filter(move |(_, at)| *at <= now).map(|(host, _)| host);
-        let twins = self.lanes.iter().filter(|(_, lane)| lane.twin().why().is_some()).map(|(host, _)| *host);
         let clean = self
             .waiting_for_pool()
             .map(|host| host.id)
-            .chain(twins)
+            .chain(self.duplicates.hosts())
             .filter(move |host| self.has_left(*host, now));
         unlisted.chain(clean).chain(self.never_used(now))
     }
 
-    /// When hosts become due without any event, and why.
-    pub fn deadlines(self) -> impl Iterator<Item = (HostId, Tick, &'static str)> {
-        let unlisted =
-            self.unlisted().map(|(host, at)| (host, at, "silence of a host that its pool no longer lists"));
+    /// The released networks that have our key on no host and in no pool.
+    pub fn released(self) -> impl Iterator<Item = NetworkId> {
+        let releasing = self.state.networks().values().filter(|network| network.is_releasing());
+        releasing.filter(move |network| self.is_released(network)).map(|network| network.id)
+    }
+
+    /// No answer proves nothing: the content of a silent host or pool is unknown.
+    fn is_released(self, network: &PrivateNetwork) -> bool {
+        let hosts = self.state.hosts().values().filter(|host| network.pools.contains_key(&host.pool));
+        let mut pictures =
+            hosts.filter(|host| !self.duplicates.contains(host.id)).map(|host| self.lanes.picture(host.id));
+        let is_off_hosts = pictures.all(|picture| {
+            picture.is_some_and(|picture| {
+                !picture.bridges.values().any(|bridge| {
+                    let mut ports = bridge.ports.values();
+                    bridge.network == Some(network.id) || ports.any(|port| port.network == Some(network.id))
+                })
+            })
+        });
+        let is_key = |key: &str| key.parse().is_ok_and(|key: PoolNetworkKey| key.network == network.id);
+        is_off_hosts
+            && network.pools.keys().all(|pool| {
+                let picture = self.pools.get(*pool).and_then(|lane| lane.picture.as_ref());
+                picture.is_some_and(|picture| !picture.networks.values().any(|it| is_key(&it.key)))
+            })
+    }
+
+    pub fn waits(self) -> impl Iterator<Item = Wait> {
+        let unlisted = self
+            .unlisted()
+            .map(|(host, at)| Wait::new("its removal, as its pool no longer lists it", at).at(host));
         let waiting =
             self.waiting_for_pool().filter_map(move |host| match self.pools.get(host.pool)?.session {
                 PoolSession::Up { .. } => None,
                 PoolSession::Down { since, .. } => {
-                    Some((host.id, since + timing::REMOVED_POOL, "last report of a removed pool"))
+                    Some(Wait::new("its removed pool to answer", since + timing::REMOVED_POOL).at(host.id))
                 }
             });
         unlisted.chain(waiting)
@@ -104,7 +137,8 @@ impl<'a> Removal<'a> {
     }
 
     fn is_clean(self, host: HostId) -> bool {
-        self.lanes.picture(host).is_some_and(|picture| !has_our_rows(picture))
+        self.duplicates.contains(host)
+            || self.lanes.picture(host).is_some_and(|picture| !has_our_rows(picture))
     }
 }
 

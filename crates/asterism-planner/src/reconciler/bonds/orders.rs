@@ -1,0 +1,94 @@
+//! The three changes of rows that move a bond.
+
+use asterism_model::{
+    BondMode, HostId, HostTarget, NetworkId, PortChange, gateway::patch_name, target::tunnel_name,
+};
+
+use crate::{
+    Picture,
+    diff::Difference,
+    evidence::{Member, View},
+    loop_guard::Peers,
+};
+
+/// What one host does in one network.
+#[derive(Debug, Clone, Copy)]
+pub enum Order {
+    /// Its bond accepts frames on all members, so that none is lost when it moves.
+    Open,
+    /// It tells the bond of a host below not to use their tunnel.
+    Drain { below: HostId },
+    /// Its bond takes this member at once. A dead tunnel and a patch can't be drained.
+    Select(Member),
+}
+
+#[derive(Default)]
+pub struct Orders(Vec<(NetworkId, Order)>);
+
+impl Orders {
+    pub(super) fn add(&mut self, network: NetworkId, orders: impl IntoIterator<Item = Order>) {
+        self.0.extend(orders.into_iter().map(|order| (network, order)));
+    }
+
+    /// These orders last, so they change the target. Returns the hosts whose bonds they move.
+    pub(super) fn open_and_drain(&self, target: &mut HostTarget) -> Peers {
+        let mut moved = Peers::new();
+        for &(network, order) in &self.0 {
+            let Some(bridge) = target.bridges.get_mut(&network) else { continue };
+            let host = match order {
+                Order::Open => {
+                    let Some(bond) = bridge.ports.values_mut().find(|port| port.tunnels.len() > 1) else {
+                        continue;
+                    };
+                    bond.is_open = true;
+                    target.host
+                }
+                Order::Drain { below } => {
+                    let port = bridge.ports.get_mut(&tunnel_name(network, below));
+                    let Some(bfd) = port.and_then(|port| port.tunnels.first_mut()?.bfd.as_mut()) else {
+                        continue;
+                    };
+                    bfd.is_drained = true;
+                    below
+                }
+                Order::Select(_) => continue,
+            };
+            moved.entry(network).or_default().insert(host);
+        }
+        moved
+    }
+
+    /// A selection is in no target, so a later comparison removes it. Returns the networks that got one.
+    pub(super) fn select(&self, picture: &Picture, found: &mut Difference) -> Vec<NetworkId> {
+        let selected = self.0.iter().filter(|&&(network, order)| match order {
+            Order::Select(member) => set_primary(View { picture, network }, member, found),
+            Order::Open | Order::Drain { .. } => false,
+        });
+        selected.map(|(network, _)| *network).collect()
+    }
+}
+
+/// Returns `false` if the bond must finish another change first, or its switch is too old.
+fn set_primary(view: View<'_>, member: Member, found: &mut Difference) -> bool {
+    let (bond, name) = match member {
+        Member::Tunnel(peer) => (view.port_to(peer), tunnel_name(view.network, peer)),
+        Member::Patch => (view.uplink(), patch_name(view.network)),
+    };
+    let Some((uuid, port)) = bond.filter(|_| view.has_bond_primary()) else { return false };
+    let (unchanged, changes) =
+        (PortChange::none(uuid, &port.name, view.network), &mut found.diff.change_ports);
+    let only_mode = |change: &PortChange| *change == PortChange { mode: change.mode, ..unchanged.clone() };
+    let is_rebuilt = changes.iter().any(|change| change.port == uuid && !only_mode(change))
+        || found.diff.remove_ports.iter().any(|removal| removal.port == uuid);
+    // A new mode clears the primary member, which the switch must have read first.
+    let has_primary = port.mode == Some(BondMode::Other);
+    if is_rebuilt || has_primary && !view.picture.lags {
+        return false;
+    }
+    changes.retain(|change| change.port != uuid);
+    if !has_primary {
+        changes.push(PortChange { primary: Some(name), ..unchanged });
+        found.scope.add(view.network);
+    }
+    !has_primary
+}

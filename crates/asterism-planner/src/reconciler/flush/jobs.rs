@@ -1,0 +1,184 @@
+//! Which hosts must do what for a cause.
+
+use asterism_model::{BfdState, HostId, NetworkId, NetworkState};
+
+use super::triggers::{Cause, Due, Trigger};
+use crate::{
+    Targets, Tick,
+    evidence::{ActiveUplink, TunnelEvidence, View},
+    reconciler::hosts::Lanes,
+    timing,
+};
+
+/// A leaf, the standby and the star-center of its pool, and those of the pool-center.
+const LONGEST_PATH: usize = 5;
+
+/// What a host does once in a network, in this order.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Job {
+    StopBeacon,
+    /// Flushes all our ports, and announces the other addresses on the uplink: the host's own VMs. Without the
+    /// flush it would announce outdated ones too, and a former gateway's `balance-slb` bond would drop frames.
+    Announce,
+    /// The root announces a VM of this host.
+    Beacon {
+        host: HostId,
+        mac: String,
+    },
+    /// Flushes the port with the tunnel to this peer.
+    Flush(HostId),
+}
+
+impl Job {
+    pub fn is_beacon(&self) -> bool {
+        matches!(self, Self::Beacon { .. })
+    }
+}
+
+type Assigned = Vec<(HostId, Job)>;
+
+/// The jobs of a trigger. `None`: it is not due yet.
+pub fn of<'a>(
+    lanes: &Lanes,
+    targets: impl Fn() -> &'a Targets<'a>,
+    Trigger { network, cause }: Trigger,
+    due: Due,
+    now: Tick,
+) -> Option<Assigned> {
+    let time = match due {
+        Due::At(at) if at <= now => at,
+        Due::WhenReported { down_since } => down_since,
+        Due::At(_) | Due::Done => return None,
+    };
+    Some(match cause {
+        Cause::BondSwitched(host) => both_paths(lanes, targets(), network, host),
+        Cause::TunnelReturned { above, below } => {
+            let peers = outdated_peers(lanes, network, above, below, time)?;
+            let mut jobs = Vec::from_iter(peers.into_iter().map(|peer| (above, Job::Flush(peer))));
+            if !jobs.is_empty() {
+                jobs.extend(both_paths(lanes, targets(), network, below));
+            }
+            jobs
+        }
+        Cause::VmLeft(host) | Cause::VmLeftAgain(host) => {
+            let has_tunnel =
+                |peer: &HostId| lanes.view(network, *peer).and_then(|view| view.link(host)).is_some();
+            lanes.hosts().into_iter().filter(has_tunnel).map(|peer| (peer, Job::Flush(host))).collect()
+        }
+        Cause::TemporaryVni(host, _) => {
+            let tunnels = lanes.picture(host).into_iter().flat_map(|picture| picture.tunnels().of(network));
+            tunnels.map(|tunnel| (host, Job::Flush(tunnel.peer))).collect()
+        }
+        Cause::Unreported { host, peer } => vec![(host, Job::Flush(peer))],
+        Cause::NewPath | Cause::NewPathAgain => {
+            let hosts = behind_gateway(targets().members().state(), network).into_iter();
+            hosts
+                .filter(|host| !may_be_frozen(lanes, network, *host))
+                .map(|host| (host, Job::Announce))
+                .collect()
+        }
+        Cause::IdleVms => {
+            let hosts = behind_gateway(targets().members().state(), network).into_iter();
+            let exits = hosts.filter_map(|host| Some((host, exit(lanes, network, host)?)));
+            let beacons = |(host, exit)| {
+                addresses(lanes, network, host).map(move |mac| (exit, Job::Beacon { host, mac: mac.clone() }))
+            };
+            exits.flat_map(beacons).collect()
+        }
+        Cause::BeaconRuns(host) => vec![(host, Job::StopBeacon)],
+    })
+}
+
+/// The ports on which switches may wrongly expect the VMs below a host after its bond has switched. These are the
+/// old path up to where it meets the new one, and the uplinks of the whole new path: an election may already have
+/// changed where the two meet. The host itself can learn its VMs from their last broadcasts.
+fn both_paths(lanes: &Lanes, targets: &Targets<'_>, network: NetworkId, below: HostId) -> Assigned {
+    let uplink = lanes.picture(below).and_then(|picture| picture.tunnels().uplink(network));
+    let Some(ActiveUplink { peer: new, before: Some(old), .. }) = uplink else { return Vec::new() };
+    if !targets.uplinks(below, network).contains(&new) {
+        // The bond is about to switch again.
+        return Vec::new();
+    }
+    let sends_to = |host: &HostId| {
+        let (uplinks, view) = (targets.uplinks(*host, network), lanes.view(network, *host));
+        let in_use = uplinks.iter().find(|uplink| view.is_some_and(|view| view.sends_by(**uplink)));
+        in_use.or(uplinks.first()).copied()
+    };
+    // Each uplink has a lower rank, so these end.
+    let [old, new] = [old, new]
+        .map(|first| Vec::from_iter([below].into_iter().chain(std::iter::successors(Some(first), sends_to))));
+    let shared = old[1..].iter().position(|host| new[1..].contains(host)).unwrap_or_default();
+    let downlinks = old.windows(2).take(shared + 1).map(|hop| (hop[1], Job::Flush(hop[0])));
+    downlinks.chain(new.windows(2).map(|hop| (hop[0], Job::Flush(hop[1])))).collect()
+}
+
+/// The peers behind whose tunnels the upper of two hosts may still expect the VMs of the lower one. Their
+/// tunnel was down `since` then. `None` until it is up again and the lower host shows which uplink it uses.
+fn outdated_peers(
+    lanes: &Lanes,
+    network: NetworkId,
+    above: HostId,
+    below: HostId,
+    since: Tick,
+) -> Option<Vec<HostId>> {
+    let upper = lanes.view(network, above)?;
+    if upper.link(below).is_none() {
+        return Some(Vec::new());
+    }
+    let lower = lanes.view(network, below).filter(|_| upper.lives(below))?;
+    // The only path, or a path down from the host that is called the lower one here.
+    let Some((_, bond)) = lower.port_to(above).filter(|(_, port)| port.interfaces.len() > 1) else {
+        return Some(Vec::new());
+    };
+    let active = lower.picture.tunnels().uplink(network)?;
+    if !lower.lives(above) || !lower.lives(active.peer) {
+        return None;
+    }
+    Some(if active.since + timing::BFD_SKEW < since {
+        Vec::new()
+    } else if active.peer != above {
+        vec![below]
+    } else {
+        lower.members(bond).filter(|peer| upper.link(*peer).is_some()).collect()
+    })
+}
+
+/// The hosts of a network with a gateway. Those of its pool come first, since a former root is among them.
+fn behind_gateway(state: &NetworkState, network: NetworkId) -> Vec<HostId> {
+    let Some(network) = state.networks().get(&network) else { return Vec::new() };
+    let Some((pool, _)) = state.gateway_of(network) else { return Vec::new() };
+    let mut hosts = Vec::from_iter(state.participants_of(network));
+    hosts.sort_by_key(|host| host.pool != pool);
+    hosts.into_iter().map(|host| host.id).collect()
+}
+
+/// Whether a peer has lost a tunnel that the host still shows as up. A frozen switch would announce when it
+/// resumes, just as it learns outdated addresses from its last packets.
+fn may_be_frozen(lanes: &Lanes, network: NetworkId, host: HostId) -> bool {
+    let far_end = |peer| lanes.picture(peer)?.tunnels().get(network, host);
+    let mut tunnels = lanes.picture(host).into_iter().flat_map(|picture| picture.tunnels().of(network));
+    tunnels.any(|near| near.state == BfdState::Up && far_end(near.peer).is_some_and(TunnelEvidence::is_down))
+}
+
+/// The host through whose patch the frames of this one leave. `None` if a host on the way does not answer.
+pub fn exit(lanes: &Lanes, network: NetworkId, mut host: HostId) -> Option<HostId> {
+    for _ in 0..LONGEST_PATH {
+        let view = lanes.view(network, host)?;
+        let (_, uplink) = view.uplink()?;
+        if view.uses_patch() {
+            return Some(host);
+        }
+        let above = view.members(uplink).find(|peer| uplink.members() == 1 || view.sends_by(*peer))?;
+        host = lanes.view(network, above)?.lives(host).then_some(above)?;
+    }
+    None
+}
+
+/// The MAC addresses of a host's VMs whose frames can reach the VLAN.
+pub fn addresses(lanes: &Lanes, network: NetworkId, host: HostId) -> impl Iterator<Item = &String> {
+    let bridge = lanes.view(network, host).and_then(View::bridge);
+    let guests = bridge.into_iter().flat_map(|bridge| bridge.guests.values());
+    let connected =
+        guests.filter(|guest| guest.vlan.is_none() && !guest.is_protected && guest.error.is_none());
+    connected.map(|guest| &guest.mac).filter(|mac| !mac.is_empty())
+}

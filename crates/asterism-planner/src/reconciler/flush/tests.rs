@@ -1,0 +1,131 @@
+//! Tests the queue. The simulation checks that frames arrive.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use asterism_model::{Beacon, HostTarget, ObservedGuest, ObservedHost, PortChange, RowUuid};
+use asterism_testkit::{
+    World,
+    host::{apply_diff, empty},
+    leader::Order,
+    world::{Delivery, Message},
+};
+use expect_test::expect;
+
+use super::*;
+use crate::{diff::diff, target, testing::state};
+
+#[test]
+fn a_port_that_goes_with_its_bridge_is_not_changed_first() {
+    let state = state(
+        "pool p
+            host p/a 10.0.0.1
+            host p/b 10.0.0.2
+            network n p
+            adopt n1:vni=1:p1=h1:center=p1",
+    );
+    let wanted = target(&state, HostId(1));
+    let nothing = ObservedHost { root: RowUuid(1), ..empty() };
+    let rows = apply_diff(&nothing, &diff(&wanted, &nothing).diff, &mut 1).unwrap();
+    let picture = Picture::from(rows.clone());
+    let flushed = |target: &HostTarget| {
+        let (mut found, view) = (diff(target, &rows), View { picture: &picture, network: NetworkId(1) });
+        changes::add(&Lanes::default(), view, &Job::Flush(HostId(2)), &mut found);
+        found.diff.change_ports.len()
+    };
+    assert_eq!(flushed(&wanted), 1);
+    assert_eq!(flushed(&HostTarget { bridges: BTreeMap::new(), ..wanted }), 0);
+}
+
+const ROOT: HostId = HostId(1);
+const STANDBY: HostId = HostId(2);
+const LEAF: HostId = HostId(3);
+const VMS: usize = 50;
+
+fn world_with_gateway() -> World {
+    let mut world = World::of("level 4\npool p\nhost p/a 10.0.0.1\nhost p/b 10.0.0.2\nhost p/c 10.0.0.3");
+    world.elect();
+    world.settle();
+    world.operate("network n p resilience=dual gateway=p:site:120");
+    world.settle();
+    set_vms(&mut world, VMS);
+    world
+}
+
+fn set_vms(world: &mut World, count: usize) {
+    let guest = |vm| ObservedGuest { mac: format!("02:00:00:00:00:{vm:02x}"), ..Default::default() };
+    let guests = (0..count).map(|vm| (format!("vif{vm}.0"), guest(vm)));
+    world
+        .hosts
+        .get_mut(&LEAF)
+        .unwrap()
+        .edit(|rows| rows.bridges.values_mut().next().unwrap().guests = guests.collect());
+    world.changed(LEAF);
+}
+
+/// Lets time pass, and returns the changes of the root's ports.
+fn run(world: &mut World, milliseconds: u32) -> Vec<PortChange> {
+    let mut changes = Vec::new();
+    for _ in 0..milliseconds / 10 {
+        while let Some(&next) = world.deliverable().first() {
+            if let Delivery::Message(place) = next
+                && let Message::Order { host: ROOT, order: Order::Transact(_, diff), .. } =
+                    &world.messages[place]
+            {
+                changes.extend(diff.change_ports.clone());
+            }
+            world.deliver(next);
+        }
+        world.pass(Duration::from_millis(10));
+    }
+    changes
+}
+
+fn announced_vms(changes: &[PortChange]) -> usize {
+    let macs = changes.iter().filter_map(|change| match &change.beacon {
+        Some(Beacon::Start { mac, .. }) => Some(mac),
+        Some(Beacon::Stop { .. }) | None => None,
+    });
+    BTreeSet::from_iter(macs).len()
+}
+
+#[test]
+fn a_flapping_tunnel_causes_few_flushes_and_each_vm_gets_its_beacon() {
+    let (mut world, mut changes) = (world_with_gateway(), Vec::new());
+    for is_cut in [true, false].repeat(30) {
+        world.set_link_cut(LEAF, STANDBY, is_cut);
+        changes.extend(run(&mut world, 500));
+    }
+    assert_eq!(announced_vms(&changes), VMS);
+    let announcements = changes.iter().filter(|change| change.announces).count();
+    assert!((2..=15).contains(&announcements), "{announcements} for 30 flaps");
+}
+
+#[test]
+fn a_vm_that_has_left_gets_no_beacon() {
+    let mut world = world_with_gateway();
+    world.elect();
+    assert!((1..VMS).contains(&announced_vms(&run(&mut world, 2000))));
+    set_vms(&mut world, 0);
+    assert_eq!(announced_vms(&run(&mut world, 2000)), 0);
+}
+
+#[test]
+fn a_standby_reports_what_it_waits_for_and_leaves_its_patch() {
+    let mut world = world_with_gateway();
+    world.pass(timing::FLAP_MEMORY);
+    for is_cut in [true, false] {
+        world.set_link_cut(STANDBY, ROOT, is_cut);
+        world.follow_bonds();
+        run(&mut world, 50);
+    }
+    let waits = world.leader().reconciler.waits();
+    let lines = Vec::from_iter(waits.iter().map(|wait| wait.describe(world.state(), world.now)));
+    expect![[r#"
+        network n: waits for an announcement to the VLAN, since a path has changed (50ms left)
+        network n, p/b, tunnel to p/a: waits for this uplink to stay up before its bond returns to it (960ms left)"#]].assert_eq(&lines.join("\n"));
+    assert_eq!(world.active_uplink(NetworkId(1), STANDBY), None);
+    run(&mut world, 1100);
+    assert_eq!(world.active_uplink(NetworkId(1), STANDBY), Some(ROOT));
+    world.settle();
+    assert_eq!(world.leader().reconciler.waits(), []);
+}

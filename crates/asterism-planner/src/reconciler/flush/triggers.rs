@@ -1,0 +1,225 @@
+//! The causes of flushes, and how a host's pictures show them.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use asterism_model::{BfdState, HostId, NetworkId, NetworkState, Topology, Vni};
+
+use crate::{
+    Picture, Tick,
+    evidence::View,
+    reconciler::{base::Wait, hosts::Seen},
+    timing,
+};
+
+/// A tunnel may fail this often before its returns are announced with a growing delay.
+const UNDAMPED_FAILURES: u8 = 2;
+/// How often that delay doubles: to 19 s.
+const MOST_DOUBLINGS: u8 = 7;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Cause {
+    /// The host's bond has taken another uplink; the old and the new path are flushed. The bond announces its
+    /// VMs in one burst, of which some frames may be lost. And if the old path still works, switches learn it
+    /// again from the packets that they count late.
+    BondSwitched(HostId),
+    /// The tunnel was down, so the host above may have missed an announcement from below. It flushes the port
+    /// that no longer leads there. A restarted switch knows no VM, and announces nothing.
+    TunnelReturned { above: HostId, below: HostId },
+    /// A VM has left this host of a mesh, which forwards nothing. All others flush their port to it, since the
+    /// hypervisor's announcement may be missing. If the host has failed, any VM that starts may be from there.
+    VmLeft(HostId),
+    /// Switches learn the old host again when they count the VM's last packets.
+    VmLeftAgain(HostId),
+    /// A dead host delays the end of a conversion, so this host flushes all tunnels. It may have learned an old
+    /// path from the packets of the change. Normally the return to the network's VNI corrects that.
+    TemporaryVni(HostId, Vni),
+    /// The tunnel has moved to another port and kept its BFD session, and a busy switch did not write the state
+    /// into the new row. Planned moves would wait for ever. Any change makes it report, and a flush is harmless.
+    Unreported { host: HostId, peer: HostId },
+    /// A path in a network with a gateway has changed, or the leader is new. The site's switches can't be
+    /// flushed, so all hosts announce their VMs.
+    NewPath,
+    /// Slow switches may have missed the first announcement, or learned from a former root's late frames.
+    NewPathAgain,
+    /// A switch announces only what it has learned, and may have forgotten idle VMs. So the root sends one
+    /// [beacon](asterism_model::ObservedPort::has_beacon) for each VM of the inventory.
+    IdleVms,
+    /// The host has a beacon, perhaps from an earlier leader, which must stop.
+    BeaconRuns(HostId),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Trigger {
+    pub network: NetworkId,
+    pub cause: Cause,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Due {
+    At(Tick),
+    /// When both ends report the tunnel as up, and the lower one reports its uplink.
+    WhenReported {
+        down_since: Tick,
+    },
+    /// A condition that lasts causes no second flush.
+    Done,
+}
+
+impl Cause {
+    /// `None` if it concerns the whole network.
+    pub fn host(self) -> Option<HostId> {
+        match self {
+            Self::BondSwitched(host)
+            | Self::TunnelReturned { above: host, .. }
+            | Self::VmLeft(host)
+            | Self::VmLeftAgain(host)
+            | Self::TemporaryVni(host, _)
+            | Self::Unreported { host, .. }
+            | Self::BeaconRuns(host) => Some(host),
+            Self::NewPath | Self::NewPathAgain | Self::IdleVms => None,
+        }
+    }
+
+    /// Whether it is one of the [`conditions`].
+    pub fn is_condition(self) -> bool {
+        matches!(self, Self::TemporaryVni(..) | Self::Unreported { .. } | Self::BeaconRuns(_))
+    }
+
+    /// Whether its delay starts again when it recurs. Frequent changes can't postpone the others.
+    pub fn restarts(self) -> bool {
+        matches!(self, Self::BondSwitched(_) | Self::VmLeftAgain(_) | Self::NewPathAgain)
+    }
+
+    /// What follows when its jobs are queued.
+    pub fn next(self, now: Tick) -> Vec<(Self, Due)> {
+        let after = |delay| Due::At(now + delay);
+        match self {
+            Self::VmLeft(host) => vec![(Self::VmLeftAgain(host), after(timing::RELEARNING))],
+            Self::NewPath => vec![
+                (Self::NewPathAgain, after(timing::SECOND_FLUSH)),
+                (Self::IdleVms, after(timing::BEACONS_LATEST)),
+            ],
+            Self::NewPathAgain => vec![(Self::IdleVms, after(timing::RELEARNING))],
+            Self::TemporaryVni(..) | Self::Unreported { .. } => vec![(self, Due::Done)],
+            Self::BondSwitched(_)
+            | Self::TunnelReturned { .. }
+            | Self::VmLeftAgain(_)
+            | Self::IdleVms
+            | Self::BeaconRuns(_) => Vec::new(),
+        }
+    }
+
+    pub fn wait(self, until: Option<Tick>) -> Wait {
+        let what = match self {
+            Self::BondSwitched(_) => "a flush of MAC addresses, since a bond has switched",
+            Self::TunnelReturned { .. } => "a flush of MAC addresses, since a tunnel was down",
+            Self::VmLeft(_) | Self::VmLeftAgain(_) => "a flush of MAC addresses, since a VM has moved",
+            Self::TemporaryVni(..) => "a flush of MAC addresses, since the network's shape has changed",
+            Self::Unreported { .. } => "its switch to report the state of a tunnel",
+            Self::NewPath | Self::NewPathAgain => "an announcement to the VLAN, since a path has changed",
+            Self::IdleVms | Self::BeaconRuns(_) => "the announcement of idle VMs to the VLAN",
+        };
+        Wait::new(what, until)
+    }
+}
+
+/// The causes in the difference between two pictures.
+pub fn events(state: &NetworkState, seen @ Seen { host, picture, now, .. }: Seen<'_>) -> Vec<(Trigger, Due)> {
+    let mut found = Vec::new();
+    let mut add = |network, cause, due| found.push((Trigger { network, cause }, due));
+    for network in with_gateway(state, picture) {
+        let view = |picture| View { picture, network };
+        if let Some(delay) =
+            seen.before.map_or(Some(timing::RELEARNING), |before| new_path(view(before), view(picture)))
+        {
+            add(network, Cause::NewPath, Due::At(now + delay));
+        }
+    }
+    let Some(before) = seen.before else { return found };
+    for network in picture.tunnels().switched_since(before.tunnels()) {
+        add(network, Cause::BondSwitched(host), Due::At(now + timing::RELEARNING));
+    }
+    for [down, _] in seen.changed.iter().filter(|[before, _]| before.is_down()) {
+        let due = Due::WhenReported { down_since: down.since };
+        add(down.network, Cause::TunnelReturned { above: host, below: down.peer }, due);
+    }
+    for (network, left) in left_by_vms(state, host, before, picture) {
+        add(network, Cause::VmLeft(left), Due::At(now));
+    }
+    found
+}
+
+/// The causes in one picture whose rows the switch has applied. They count only if they last until they are due.
+pub fn conditions(state: &NetworkState, Seen { host, picture, now, .. }: Seen<'_>) -> BTreeMap<Trigger, Due> {
+    let mut found = BTreeMap::new();
+    let mut add = |network, cause, delay| found.insert(Trigger { network, cause }, Due::At(now + delay));
+    for (&network, topology) in state.topologies() {
+        if let Some(vni) = topology.temporary_vni.filter(|vni| View { picture, network }.has_only(&[*vni])) {
+            add(network, Cause::TemporaryVni(host, vni), timing::SECOND_FLUSH);
+        }
+    }
+    if picture.tunnels().is_reporting() {
+        for tunnel in picture.tunnels().all().iter().filter(|tunnel| tunnel.state == BfdState::Unreported) {
+            add(tunnel.network, Cause::Unreported { host, peer: tunnel.peer }, timing::BFD_REPORT);
+        }
+    }
+    for network in with_gateway(state, picture) {
+        if (View { picture, network }).patch_port().is_some_and(|port| port.has_beacon) {
+            add(network, Cause::BeaconRuns(host), timing::BEACON);
+        }
+    }
+    found
+}
+
+fn with_gateway(state: &NetworkState, picture: &Picture) -> impl Iterator<Item = NetworkId> {
+    let has_bridge = |id: &NetworkId| picture.bridges.values().any(|bridge| bridge.network == Some(*id));
+    let networks = state.networks().values().filter(|network| network.gateway.is_some());
+    networks.map(|network| network.id).filter(has_bridge)
+}
+
+/// The delay of an announcement, if a bond has switched, the way into the VLAN has changed, or a tunnel has come
+/// up. Only the last is damped, since each announcement flushes the whole network.
+fn new_path<'a>(before: View<'a>, after: View<'a>) -> Option<Duration> {
+    let [then, now] = [before, after].map(|view| {
+        let port = view.picture.vlan_ports.get(&view.network);
+        let site = port.and_then(|port| view.picture.site_bridges.get(&port.place.bridge));
+        (view.patch_port().map(|port| port.patch), view.uses_patch(), port, site.map(|site| &site.nics))
+    });
+    // An announcer makes a plain port a bond, which has not switched.
+    let has_bond = |view: View<'_>| view.picture.ports_of(view.network).any(|(_, port)| port.members() > 1);
+    let [left, taken] = [before, after].map(|view| view.active().filter(|_| has_bond(view)));
+    if then != now || taken.is_some() && left != taken {
+        return Some(timing::RELEARNING);
+    }
+    let new = after.tunnels().filter(|tunnel| tunnel.state == BfdState::Up && !before.lives(tunnel.peer));
+    let failures = new.map(|tunnel| tunnel.failures).min()?;
+    let doublings = failures.saturating_sub(UNDAMPED_FAILURES).min(MOST_DOUBLINGS);
+    Some(timing::doubled(timing::RELEARNING, doublings.into()))
+}
+
+/// The hosts of meshes that a VM may have left.
+fn left_by_vms(
+    state: &NetworkState,
+    host: HostId,
+    before: &Picture,
+    after: &Picture,
+) -> Vec<(NetworkId, HostId)> {
+    let mut left = Vec::new();
+    for (uuid, earlier) in &before.bridges {
+        // The bridge is gone if the host has rebooted.
+        let bridge = after.bridges.get(uuid);
+        if bridge.is_some_and(|bridge| bridge.is_one_with(earlier)) {
+            continue;
+        }
+        let is_mesh = |network: &NetworkId| state.topologies().get(network).is_some_and(Topology::is_mesh);
+        let Some(network) = earlier.network.filter(is_mesh) else { continue };
+        if earlier.guests.keys().any(|name| bridge.is_none_or(|bridge| !bridge.guests.contains_key(name))) {
+            left.push((network, host));
+        }
+        if bridge.is_some_and(|bridge| bridge.guests.keys().any(|name| !earlier.guests.contains_key(name))) {
+            let failed = after.tunnels().of(network).filter(|tunnel| tunnel.is_down());
+            left.extend(failed.map(|tunnel| (network, tunnel.peer)));
+        }
+    }
+    left
+}

@@ -1,0 +1,72 @@
+//! What operators see of a lane.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use asterism_model::{HostId, NetworkId, ObservedHost};
+
+use super::{Lane, postponed::Postponed};
+use crate::{
+    Drift, HostEvidence, Targets, Tick, drift::drift, evidence::TunnelTable, reconciler::hosts::phase::Phase,
+};
+
+/// The lane of one host, for `host list`, progress and `doctor`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LaneStatus {
+    pub host: HostId,
+    pub phase: Phase,
+    pub evidence: HostEvidence,
+    /// The latest picture. If the session is lost, the last known content of the host.
+    pub picture: Option<Arc<ObservedHost>>,
+    pub tunnels: Arc<TunnelTable>,
+    /// Since when the switch has not applied the rows, as far as this leader knows.
+    pub lags_since: Option<Tick>,
+    /// The revision whose target the host has, except for ports to hosts that do not answer; `None` while
+    /// there is something to do.
+    pub settled_at: Option<u64>,
+    /// The networks in which it waits for other hosts; `None` while it has something to compare or write.
+    pub waits_in: Option<BTreeSet<NetworkId>>,
+    pub postponed: Postponed,
+    pub conflicts: Vec<String>,
+    /// Networks whose bridge the pool still has to create on this host, and since when.
+    pub awaits_pool: BTreeMap<NetworkId, Tick>,
+    pub last_error: Option<String>,
+}
+
+impl LaneStatus {
+    /// Whether the leader's first attempt to reach the host has not ended yet.
+    pub fn is_untried(&self) -> bool {
+        self.picture.is_none() && self.last_error.is_none()
+    }
+
+    /// How the host differs from its target; in read-only mode, everything that would be changed. Computed on
+    /// request; `None` if the host does not answer. `targets` must be from the current state.
+    pub fn drift(&self, targets: &Targets<'_>) -> Option<Drift> {
+        let picture = self.picture.as_ref().filter(|_| self.evidence.answers())?;
+        Some(drift(targets, self.host, picture))
+    }
+}
+
+impl Lane {
+    /// `waits` are the networks in which it waits for a host that responds.
+    pub fn status(&self, host: HostId, revision: u64, waits: impl Iterator<Item = NetworkId>) -> LaneStatus {
+        let Postponed { leaving, steered, .. } = &self.postponed;
+        let waits: BTreeSet<_> = leaving.keys().chain(steered.keys()).copied().chain(waits).collect();
+        LaneStatus {
+            host,
+            phase: self.phase.clone(),
+            evidence: self.evidence.clone(),
+            picture: self.picture.as_ref().map(|picture| Arc::clone(picture.shown())),
+            tunnels: self.picture.as_ref().map(|picture| Arc::clone(picture.tunnels())).unwrap_or_default(),
+            lags_since: self.lags_since,
+            settled_at: (self.is_settled() && waits.is_empty()).then_some(revision),
+            waits_in: (self.is_ready() && self.agenda.is_empty()).then_some(waits),
+            postponed: self.postponed.clone(),
+            conflicts: self.conflicts.iter().map(ToString::to_string).collect(),
+            awaits_pool: self.awaits_pool.clone(),
+            last_error: self.last_error.clone(),
+        }
+    }
+}

@@ -10,6 +10,7 @@ use asterism_ovsdb::traffic::TrafficMeter;
 use asterism_planner::{
     Budget, Evidence, Finding, HealthTimeouts, LaneStatus, Reconciler, Tick,
     pools::{Backlog, Blocked, Obstacle, PoolLane, PoolSession},
+    reconciler::Wait,
     verify,
     vms::{Directory, VmPort, ports},
 };
@@ -43,6 +44,7 @@ pub struct LeadingView {
     pub lanes: Vec<LaneStatus>,
     pub evidence: Evidence,
     pub findings: Vec<Finding>,
+    pub waits: Vec<Wait>,
     /// Hosts that were written from changes which the state lacks, with the version of each.
     pub lost_changes: BTreeMap<HostId, StateVersion>,
     /// Whether a host may have such changes, and the log has yet to tell.
@@ -114,6 +116,7 @@ impl LeaderView {
                 lanes: reconciler.lanes(),
                 evidence: reconciler.evidence(),
                 findings: reconciler.findings().to_vec(),
+                waits: reconciler.waits(),
                 lost_changes: reconciler.lost_changes(),
                 suspects_loss: reconciler.suspects_loss(),
                 pools: health.collect(),

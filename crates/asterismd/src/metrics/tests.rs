@@ -63,6 +63,7 @@ impl Stage {
             lanes: Vec::new(),
             evidence: Evidence::default(),
             findings: Vec::new(),
+            waits: Vec::new(),
             lost_changes: [].into(),
             pools: [].into(),
             is_at_rest: true,

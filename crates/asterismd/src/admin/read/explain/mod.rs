@@ -1,4 +1,4 @@
-//! Why things are as they are: statements, and the statements that they rest on.
+//! Answers `asterctl explain` for a network or a host, as a tree of findings and their reasons.
 
 mod host;
 mod mesh;
@@ -7,10 +7,14 @@ mod network;
 
 use asterism_api::{ApiError, FieldError, convert, v1};
 use asterism_model::{HostId, NetworkId, NetworkState};
+use asterism_planner::reconciler::Wait;
 use asterism_raft::View;
 
 use super::Reader;
 use crate::{leader::LeadingView, live};
+
+/// When a center fails, each of its tunnels may have a wait.
+const MOST_WAITS: usize = 20;
 
 impl Reader {
     pub fn explanation(
@@ -21,17 +25,30 @@ impl Reader {
         let findings = match &request.subject {
             Some(v1::explain_request::Subject::Network(name)) => {
                 let network = view.state.find_network(&convert::parse_name("network", name)?)?;
-                self.explain_network(&view.state, network)
+                let waits = self.waits(&view.state, |wait| wait.network == Some(network.id));
+                [self.explain_network(&view.state, network), waits].concat()
             }
             Some(v1::explain_request::Subject::Host(label)) => {
                 let host = view.state.find_host(&convert::parse_host("host", label)?)?;
-                self.explain_host(&view.state, &view.state.hosts()[&host])
+                let waits = self.waits(&view.state, |wait| [wait.host, wait.peer].contains(&Some(host)));
+                [self.explain_host(&view.state, &view.state.hosts()[&host]), waits].concat()
             }
             None => {
                 return Err(FieldError::new("subject", "missing: expected a network or a host").into());
             }
         };
         Ok(v1::Explanation { mark: Some(self.mark(view)), findings })
+    }
+
+    /// What the reconciler waits for.
+    fn waits(&self, state: &NetworkState, is_about: impl Fn(&Wait) -> bool) -> Vec<v1::Finding> {
+        let (shown, now) = (self.view.borrow().clone(), self.clock.tick());
+        let mut waits = shown.leading.iter().flat_map(|leading| &leading.waits).filter(|wait| is_about(wait));
+        let mut lines = Vec::from_iter(waits.by_ref().take(MOST_WAITS).map(|wait| wait.describe(state, now)));
+        if let more @ 1.. = waits.count() {
+            lines.push(format!("and {more} more waits"));
+        }
+        lines.into_iter().map(|line| statement("wait", line)).collect()
     }
 }
 

@@ -69,7 +69,7 @@ pub enum Wait {
     Settling { hosts: Vec<HostId> },
     /// Another host of the network is being drained. Only one at a time, so that a host and one below it
     /// never change uplinks together.
-    Turn,
+    OtherDrain,
 }
 
 impl Finding {
@@ -105,7 +105,7 @@ impl Finding {
                 | Wait::Leaving { .. }
                 | Wait::Settling { .. } => true,
                 // The plan that ends the other move continues with this one.
-                Wait::Answer { .. } | Wait::Able { .. } | Wait::Turn => false,
+                Wait::Answer { .. } | Wait::Able { .. } | Wait::OtherDrain => false,
             },
             Self::NoAbleHost { .. }
             | Self::CenterKept { .. }
@@ -209,7 +209,7 @@ impl Described<'_> {
             Wait::Settling { hosts } => {
                 format!("until the last change is applied on {}", self.list(hosts))
             }
-            Wait::Turn => "until another host of the network is drained of traffic".into(),
+            Wait::OtherDrain => "until another host of the network is drained of traffic".into(),
         }
     }
 

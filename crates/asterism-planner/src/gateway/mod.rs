@@ -15,7 +15,7 @@ pub use admission::{Admission, check_move};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Vlan {
     pub place: VlanPlace,
-    pub has_carrier: bool,
+    pub has_link: bool,
     pub mtu: Option<u16>,
 }
 
@@ -31,7 +31,7 @@ pub enum Obstacle {
     #[error("no NIC of bridge {bridge} carries the VLAN")]
     NoNic { bridge: String },
     #[error("the NICs of bridge {bridge} have no carrier")]
-    NoCarrier { bridge: String },
+    NoLink { bridge: String },
     #[error("its own interface {interface} is on this VLAN, which may carry management or a transport")]
     UsedByHost { interface: String },
     #[error("bridge {bridge} would accept guests' BPDUs; turn off its spanning tree and `forward-bpdu`")]
@@ -46,7 +46,7 @@ pub struct End {
     pub host: HostId,
     /// `None` if the host does not answer.
     pub vlan: Option<Result<Vlan, Obstacle>>,
-    /// Whether it has the VLAN with carrier, and both patch interfaces.
+    /// Whether it has the VLAN with a link, and both patch interfaces.
     pub is_ready: bool,
     /// Whether its uplink sends into the VLAN.
     pub is_active: bool,
@@ -80,7 +80,7 @@ pub(crate) fn bfd_interval(shape: Shape, topology: &Topology, ends: [HostId; 2],
     }
 }
 
-/// Whether a host has the VLAN, with carrier; `None` if it does not answer.
+/// Whether a host has the VLAN, with a link; `None` if it does not answer.
 pub(crate) fn examine(
     network: NetworkId,
     gateway: &Gateway,
@@ -88,7 +88,7 @@ pub(crate) fn examine(
     evidence: &Evidence,
 ) -> Option<Result<Vlan, Obstacle>> {
     Some(match locate(&wanted(network, gateway, host), evidence.pictures.get(&host.id)?) {
-        Ok(vlan) if !vlan.has_carrier => Err(Obstacle::NoCarrier { bridge: vlan.place.bridge_name }),
+        Ok(vlan) if !vlan.has_link => Err(Obstacle::NoLink { bridge: vlan.place.bridge_name }),
         found => found,
     })
 }
@@ -118,7 +118,7 @@ pub(crate) fn wanted(network: NetworkId, gateway: &Gateway, host: &Host) -> Targ
     }
 }
 
-/// Where the VLAN port belongs. A lost carrier is no obstacle, since its return must need no controller.
+/// Where the VLAN port belongs. A lost link is no obstacle, since its return must need no controller.
 ///
 /// # Errors
 /// The host must have no VLAN port.
@@ -146,7 +146,7 @@ pub(crate) fn locate(wanted: &TargetVlan, host: &ObservedHost) -> Result<Vlan, O
         Err(Obstacle::NameTaken { name: name.to_string() })
     } else {
         let mtu = nics().chain(internals()).filter_map(|it| it.mtu).min();
-        Ok(Vlan { place, has_carrier: nics().any(|nic| nic.is_up != Some(false)), mtu })
+        Ok(Vlan { place, has_link: nics().any(|nic| nic.is_up != Some(false)), mtu })
     }
 }
 

@@ -41,7 +41,7 @@
 //!
 //! Only one host per network is drained at a time. If a host and one below it change uplinks together, the
 //! announcements of their VMs may cross, and switches learn addresses on the wrong ports. A running drain
-//! continues; others wait for their [turn](Wait::Turn). A drain whose safety conditions no longer hold is
+//! continues; others [wait](Wait::OtherDrain). A drain whose safety conditions no longer hold is
 //! cancelled and starts again.
 
 mod conversion;
@@ -145,7 +145,7 @@ impl Succession<'_> {
         let is_begun = |next: NextPool| next.is_announced || next.is_drained;
         let is_pool_drained = pool.is_some() && self.topology.next_pool.is_some_and(is_begun);
         if is_pool_drained || others.any(|(_, star)| star.drained.is_some()) {
-            return Some(Wait::Turn);
+            return Some(Wait::OtherDrain);
         }
         (!self.election.evidence.answers(host)).then_some(Wait::Answer { host })
     }

@@ -59,15 +59,15 @@ pub fn last_ports<'a>(lane: &'a LaneStatus, outage: Option<&'a Outage>) -> impl 
 /// its drivers. Only one is returned: the `vif`, unless only the `tap` has a link.
 fn bridge_ports(host: HostId, bridge: &ObservedBridge) -> impl Iterator<Item = VmPort<'_>> {
     bridge.guests.iter().filter_map(move |(port, guest)| {
-        let twin = |own: &str, other: &str| {
-            let twin = bridge.guests.get(&[other, port.strip_prefix(own)?].concat())?;
-            (!guest.interface.is_empty() && twin.interface == guest.interface).then_some(twin)
+        let sibling = |own: &str, other: &str| {
+            let sibling = bridge.guests.get(&[other, port.strip_prefix(own)?].concat())?;
+            (!guest.interface.is_empty() && sibling.interface == guest.interface).then_some(sibling)
         };
         let uses_tap = |vif: &ObservedGuest, tap: &ObservedGuest| {
             vif.is_link_up == Some(false) && tap.is_link_up == Some(true)
         };
-        let is_unused = twin("vif", "tap").is_some_and(|tap| uses_tap(guest, tap))
-            || twin("tap", "vif").is_some_and(|vif| !uses_tap(vif, guest));
+        let is_unused = sibling("vif", "tap").is_some_and(|tap| uses_tap(guest, tap))
+            || sibling("tap", "vif").is_some_and(|vif| !uses_tap(vif, guest));
         (!is_unused).then_some(VmPort { network: bridge.network?, host, port, guest })
     })
 }

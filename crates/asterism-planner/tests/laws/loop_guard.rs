@@ -31,7 +31,7 @@ enum Step {
     CutLink(usize, usize),
     MendLink(usize),
     Empty(usize),
-    Carrier(usize, bool),
+    NicLink(usize, bool),
     /// A switch stops applying its rows, or continues.
     Stall(usize),
     Operate(Verb, usize, usize),
@@ -105,7 +105,7 @@ fn step() -> impl Strategy<Value = Step> {
         3 => (place(), place()).prop_map(|(one, other)| Step::CutLink(one, other)),
         2 => place().prop_map(Step::MendLink),
         2 => place().prop_map(Step::Empty),
-        2 => (place(), any::<bool>()).prop_map(|(place, is_up)| Step::Carrier(place, is_up)),
+        2 => (place(), any::<bool>()).prop_map(|(place, is_up)| Step::NicLink(place, is_up)),
         3 => place().prop_map(Step::Stall),
         8 => (verb, place(), place()).prop_map(|(verb, one, other)| Step::Operate(verb, one, other)),
         2 => Just(Step::Elect),
@@ -187,7 +187,7 @@ impl Step {
                     world.set_link_cut(one, other, false);
                 }
             }
-            Self::Carrier(place, is_up) => world.set_carrier(host(*place), *is_up),
+            Self::NicLink(place, is_up) => world.set_carrier(host(*place), *is_up),
             Self::Empty(place) => world.empty(host(*place)),
             Self::Stall(place) => world.hosts.get_mut(&host(*place)).unwrap().is_stalled ^= true,
             Self::Operate(verb, one, other) => {
@@ -431,7 +431,7 @@ fn a_switch_that_stalled_under_an_earlier_leader_keeps_no_other_hosts_apart() {
 }
 
 #[test]
-fn hosts_without_any_path_take_turns_as_root_until_a_path_returns() {
+fn hosts_without_any_path_are_tried_as_root_until_a_path_returns() {
     let mut world = world(&[1, 1, 1], Resilience::Dual);
     world.settle();
     (1..=3).for_each(|host| world.set_cut(HostId(host), true));

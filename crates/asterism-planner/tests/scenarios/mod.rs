@@ -28,7 +28,7 @@ scenarios! {
     dual_both_roots_die dual_center_dies dual_center_dies_in_a_move dual_center_is_cut_off
     dual_center_loses_its_bridge_name dual_creation dual_database_restarts dual_drain dual_drain_flushes
     dual_drain_of_root dual_drain_of_standby dual_false_alarm dual_leader_change_in_a_move dual_management_cut
-    dual_move_center dual_move_pool_center dual_moves_take_turns dual_next_dies dual_next_pool_taken_out
+    dual_move_center dual_move_pool_center dual_moves_one_by_one dual_next_dies dual_next_pool_taken_out
     dual_old_ways dual_preferred_returns dual_root_and_center_die dual_root_dies dual_root_dies_in_a_pool_move
     dual_small_pools dual_standby_dies dual_undrain dual_without_bonds encrypted encrypted_readdressed
     flapping frozen_in_a_planned_move frozen_in_reelection host_added host_disabled host_readdressed

@@ -15,7 +15,7 @@ pub fn protection(observed: &ObservedPool, tunnel: &ObservedTunnel) -> Option<Po
 }
 
 /// The PIF that carries a host's tunnels.
-enum Carrier<'a> {
+enum Placement<'a> {
     /// The PIF on the wanted transport.
     Wanted(&'a ObservedTransport),
     /// Another PIF that has the address now. A bond takes the address of its first NIC, and returns it when
@@ -25,10 +25,14 @@ enum Carrier<'a> {
 }
 
 impl<'a> Differ<'a> {
-    fn carrier(&self, wanted: &TransportName, (uuid, host): (XapiUuid, &'a ObservedPoolHost)) -> Carrier<'a> {
+    fn placement(
+        &self,
+        wanted: &TransportName,
+        (uuid, host): (XapiUuid, &'a ObservedPoolHost),
+    ) -> Placement<'a> {
         let found = host.transports.get(wanted);
         if let Some(transport) = found.filter(|transport| transport.has_address) {
-            return Carrier::Wanted(transport);
+            return Placement::Wanted(transport);
         }
         // A transport in use keeps its last address in the state.
         let is_it = |xapi: &asterism_model::XapiHost| xapi.uuid == uuid;
@@ -40,9 +44,9 @@ impl<'a> Differ<'a> {
         };
         let moved = address(wanted).and_then(|_| host.transports.iter().find(has_it));
         match (moved, found) {
-            (Some((name, transport)), _) => Carrier::Moved(name, transport),
-            (None, Some(transport)) => Carrier::Wanted(transport),
-            (None, None) => Carrier::Nowhere,
+            (Some((name, transport)), _) => Placement::Moved(name, transport),
+            (None, Some(transport)) => Placement::Wanted(transport),
+            (None, None) => Placement::Nowhere,
         }
     }
 
@@ -55,7 +59,7 @@ impl<'a> Differ<'a> {
             let mut all = 0;
             for host in hosts {
                 all += 1;
-                if let Carrier::Moved(to, _) = self.carrier(&wanted.transport, host) {
+                if let Placement::Moved(to, _) = self.placement(&wanted.transport, host) {
                     *moved.entry(to).or_default() += 1;
                 }
             }
@@ -92,8 +96,8 @@ impl<'a> Differ<'a> {
         network: &ObjectRef,
         (uuid, host): (XapiUuid, &'a ObservedPoolHost),
     ) {
-        let (Carrier::Wanted(transport) | Carrier::Moved(_, transport)) =
-            self.carrier(&wanted.transport, (uuid, host))
+        let (Placement::Wanted(transport) | Placement::Moved(_, transport)) =
+            self.placement(&wanted.transport, (uuid, host))
         else {
             return self.miss_transport(wanted, uuid);
         };
@@ -121,23 +125,23 @@ impl<'a> Differ<'a> {
         tunnel: &ObservedTunnel,
         status: Option<&TunnelStatus>,
     ) {
-        let carrier = self.carrier(&wanted.transport, (uuid, host));
+        let placement = self.placement(&wanted.transport, (uuid, host));
         let is_on = |transport: &TransportName| tunnel.transport.as_ref() == Some(transport);
-        let anchored_vlan = match carrier {
-            Carrier::Wanted(it) | Carrier::Moved(_, it) => {
+        let anchored_vlan = match placement {
+            Placement::Wanted(it) | Placement::Moved(_, it) => {
                 Some(it).filter(|it| self.uses_anchor(wanted, it) && is_anchored(host, tunnel))
             }
-            Carrier::Nowhere => None,
+            Placement::Nowhere => None,
         };
         // XAPI may not have moved it yet.
         let is_in_place = anchored_vlan.is_some()
             || is_on(&wanted.transport)
-            || matches!(carrier, Carrier::Moved(transport, _) if is_on(transport));
+            || matches!(placement, Placement::Moved(transport, _) if is_on(transport));
         if tunnel.protocol != Some(wanted.protocol) || !is_in_place {
-            match carrier {
+            match placement {
                 // Destroying the tunnel would remove the network from the host, with no replacement.
-                Carrier::Nowhere => self.miss_transport(wanted, uuid),
-                Carrier::Wanted(_) | Carrier::Moved(..) if host.is_live => {
+                Placement::Nowhere => self.miss_transport(wanted, uuid),
+                Placement::Wanted(_) | Placement::Moved(..) if host.is_live => {
                     match protection(self.observed, tunnel) {
                         Some(by) => {
                             let (network, host) = (wanted.label.clone(), uuid);
@@ -149,7 +153,7 @@ impl<'a> Differ<'a> {
                         }
                     }
                 }
-                Carrier::Wanted(_) | Carrier::Moved(..) => {}
+                Placement::Wanted(_) | Placement::Moved(..) => {}
             }
             return;
         }

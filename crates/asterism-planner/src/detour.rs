@@ -1,7 +1,7 @@
 //! Finds hosts whose bond does not send through their first uplink, and the way back.
 //!
 //! A bond leaves a member that fails, and never returns by itself. The leader steers it back
-//! (`reconciler/steering`), and `verify` names the detour until then.
+//! (`reconciler/bonds`), and `verify` names the detour until then.
 
 use asterism_model::{BfdState, Host, HostId};
 

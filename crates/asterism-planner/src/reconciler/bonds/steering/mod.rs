@@ -1,7 +1,7 @@
 //! Makes each bond send through its first uplink.
 //!
-//! A bond uses any member that is up, and stays there. The leader selects a member by draining all others, in
-//! the steps of [`steps`]. No step is in the log: a new leader removes all drains and starts again.
+//! A bond uses any member that is up, and stays there. The leader moves it by draining all others, in
+//! [`steps`]. No step is in the log: a new leader removes all drains and starts again.
 //!
 //! The announcements of two hosts may cross if one is below the other. So the hosts of one rank move at a
 //! time, from the root down, and none moves during a planned move or a conversion.
@@ -92,6 +92,7 @@ impl Steering {
         if self.due_at.take_if(|at| *at <= now).is_none() {
             return;
         }
+        self.flaps.retain(|network, _| context.state.networks().contains_key(network));
         let (targets, timeouts) = (context.targets(), &context.settings.timeouts);
         for (network, hosts) in std::mem::take(&mut self.due) {
             let before = self.moves.remove(&network).unwrap_or_default();
@@ -101,10 +102,7 @@ impl Steering {
                     &before,
                     hosts,
                 ),
-                None => {
-                    self.flaps.remove(&network);
-                    Moves::new()
-                }
+                None => Moves::new(),
             };
             let (had, have) = (changed_rows(&before), changed_rows(&after));
             for (host, _) in had.symmetric_difference(&have) {

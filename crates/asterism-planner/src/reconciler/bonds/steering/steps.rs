@@ -69,7 +69,7 @@ impl Move {
     }
 
     pub fn deadline(&self) -> Option<Tick> {
-        (!matches!(self.step, Step::Overdue | Step::Stuck | Step::Selecting)).then_some(self.until)
+        (!matches!(self.step, Step::Overdue | Step::Stuck)).then_some(self.until)
     }
 
     /// Such a move opens no bond, and waits for no other host.
@@ -122,7 +122,8 @@ impl Situation<'_> {
         let (now, is_calm) = (self.now, self.fabric.is_calm());
         if let Some(to) = its.tunnel_beside_patch() {
             let first = Move::new(Step::OnPatch, to, now + flaps.extend_timeout(timing::PATCH_HOLD, now));
-            return Some(bond.filter(|bond| bond.leaves_patch()).cloned().unwrap_or(first));
+            let goes_on = |bond: &&Move| bond.step == Step::OnPatch || bond.selects() && bond.until > now;
+            return Some(bond.filter(goes_on).cloned().unwrap_or(first));
         }
         let running = bond.filter(|bond| is_calm && bond.is_open() && bond.until > now);
         match running {
@@ -157,7 +158,7 @@ impl Situation<'_> {
     /// The first step of a move that is due. Idle uplinks are drained first, so that the bond changes once.
     pub fn begin(&self, host: &Host, bond: &Move) -> Move {
         if bond.leaves_patch() {
-            return Move::new(Step::Selecting, bond.to, self.now);
+            return Move::new(Step::Selecting, bond.to, self.now + timing::BOND_STEP);
         }
         let mut drained = self.others(host, bond.to);
         drained.retain(|peer| !self.view(host.id).is_some_and(|its| its.sends_by(*peer)));

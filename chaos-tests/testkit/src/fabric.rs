@@ -11,8 +11,8 @@ use std::{
 };
 
 use asterism_model::{
-    BfdState, CompactString, Encapsulation, NetworkId, ObservedBridge, ObservedPort, RowUuid, Shared,
-    gateway::patch_name,
+    BfdState, BondMode, CompactString, Encapsulation, NetworkId, ObservedBridge, ObservedPort, RowUuid,
+    Shared, gateway::patch_name,
 };
 
 use crate::broadcast;
@@ -42,7 +42,9 @@ pub struct End<M> {
     /// A gateway's patch. It has no other end here, and is always usable.
     pub is_patch: bool,
     pub is_protected: bool,
-    is_blocked: bool,
+    pub is_blocked: bool,
+    /// Whether it is a member of an open bond.
+    pub is_open: bool,
     is_primary: bool,
     wire: Wire,
     pub interval_ms: u64,
@@ -274,6 +276,7 @@ fn survey<M: Copy + Ord>(number: M, bridges: &Bridges, keys: Keys, ends: &mut BT
                 is_patch: false,
                 is_protected: port.is_protected == Some(true),
                 is_blocked: port.is_blocked,
+                is_open: port.members() > 1 && port.mode == Some(BondMode::Open),
                 is_primary: port.active.as_ref() == Some(name),
                 wire: Wire::default(),
                 interval_ms: 100,

@@ -14,6 +14,7 @@ pub mod isolation;
 pub mod loops;
 pub mod orders;
 pub mod rows;
+pub mod unicast;
 
 /// The stateful oracles.
 #[derive(Default)]
@@ -25,4 +26,5 @@ pub struct Oracles {
     pub fences: fences::Fences,
     pub loops: Option<loops::Judged>,
     pub orders: orders::Orders,
+    pub unicast: unicast::Unicast,
 }

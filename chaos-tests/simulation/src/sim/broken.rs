@@ -67,6 +67,20 @@ breakages! {
     PoolNetworkTwice "pool-network-twice",
     /// Pools don't show which VMs have interfaces on a network.
     GuestsHidden "guests-hidden",
+    /// Switches ignore flushes in stars without a gateway.
+    StarsUnflushed "stars-unflushed",
+    /// Switches ignore flushes in meshes.
+    MeshesUnflushed "meshes-unflushed",
+    /// Switches ignore the flushes of conversions.
+    ConversionsUnflushed "conversions-unflushed",
+    /// Switches ignore flushes in networks with a gateway.
+    GatewaysUnflushed "gateways-unflushed",
+    /// A bond announces no address when its members change.
+    BondsSilent "bonds-silent",
+    /// An announcer has no effect.
+    AnnouncersSilent "announcers-silent",
+    /// A beacon sends no frame.
+    BeaconsSilent "beacons-silent",
 }
 
 impl fmt::Display for Breakage {

@@ -92,6 +92,7 @@ impl World {
         let runs = |machine: usize| self.machines[machine].switches();
         let changed = self.fabric.follow_bonds(runs, |usable| self.rng.network.pick(usable));
         changed.iter().for_each(|_| self.tally.count("bond switchovers"));
+        self.follow_paths();
         for machine in BTreeSet::from_iter(changed) {
             self.changed(machine);
         }

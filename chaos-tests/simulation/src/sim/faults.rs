@@ -97,8 +97,8 @@ kinds! {
     CutTransport "cut-transport" 5,
     /// Nothing passes between two hosts.
     CutLink "cut-link" 6,
-    /// A host's NIC for the VLANs of gateways loses its carrier.
-    Carrier "carrier" 4,
+    /// A host's NIC for the VLANs of gateways loses its link.
+    LinkDown "carrier" 4,
     /// A host's database is emptied while its machine runs.
     Empty "empty" 3,
     /// A host's database is restored to an earlier state.

@@ -58,7 +58,7 @@ impl World {
                 return self.judge("convergence", Err(why));
             }
             (Ok(()), Some(rest)) if rest.entries == entries => {
-                if now.since(rest.since) >= RESTS_FOR {
+                if now.since(rest.since) >= RESTS_FOR && !self.oracles.unicast.is_pending(now) {
                     let verdict = self.oracles.acknowledged.at_the_end(&self.consensus, &self.operators);
                     self.judge("acknowledged", verdict);
                     return self.end();

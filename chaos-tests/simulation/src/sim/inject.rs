@@ -89,8 +89,9 @@ impl World {
                 self.machines[machine].cut.insert(number);
                 self.rewire();
             }
-            FaultKind::Carrier => {
-                self.machines[machine].no_carrier.insert(number);
+            FaultKind::LinkDown => {
+                self.machines[machine].link_down.insert(number);
+                self.follow_paths();
                 self.changed(machine);
             }
             FaultKind::CutLink => {
@@ -203,7 +204,7 @@ impl World {
         it.slowed.remove(&number);
         it.resets.remove(&number);
         it.management_cuts.remove(&number);
-        let was_disconnected = it.switch_disconnected.remove(&number) | it.no_carrier.remove(&number);
+        let was_disconnected = it.switch_disconnected.remove(&number) | it.link_down.remove(&number);
         let did_serve = it.serves();
         let was_on = it.is_on();
         it.off.remove(&number);

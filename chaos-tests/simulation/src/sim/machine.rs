@@ -7,14 +7,15 @@ use std::{
 };
 
 use asterism_model::{
-    BfdState, BridgeOwner, Fence, HostDiff, HostId, HostRef, NetworkId, ObservedBridge, ObservedGuest,
-    ObservedHost, ObservedPort, Outcome, OvsdbEndpoint, RowUuid, Shared, Stamp, StoredFence,
+    BfdState, BridgeOwner, Fence, HostDiff, HostId, HostRef, NetworkId, ObservedBridge, ObservedHost,
+    ObservedPort, Outcome, OvsdbEndpoint, RowUuid, Shared, Stamp, StoredFence,
 };
 use asterism_planner::{Event, reconciler::ClaimOutcome};
-use asterism_testkit::host::{FakeHost, apply_diff, empty, set_carrier};
+use asterism_testkit::host::{FakeHost, apply_diff, empty, set_vlan_link};
 
 use super::{
-    Breakage,
+    Breakage, Time,
+    ethernet::Switch,
     session::{Order, Work},
     world::World,
 };
@@ -40,8 +41,11 @@ pub struct Machine {
     pub management_cuts: BTreeMap<usize, Option<usize>>,
     /// Faults that cut its transport.
     pub cut: BTreeSet<usize>,
-    pub no_carrier: BTreeSet<usize>,
+    /// Faults that take the link of its NIC for the VLANs down.
+    pub link_down: BTreeSet<usize>,
     pub slowed: BTreeSet<usize>,
+    /// When the last message arrives that a fault has delayed.
+    pub delayed_until: Time,
     /// Faults that keep its switch from connecting to its `ovsdb-server` again.
     pub switch_disconnected: BTreeSet<usize>,
     pub resets: BTreeSet<usize>,
@@ -89,8 +93,9 @@ impl Machine {
             dark: BTreeSet::new(),
             management_cuts: BTreeMap::new(),
             cut: BTreeSet::new(),
-            no_carrier: BTreeSet::new(),
+            link_down: BTreeSet::new(),
             slowed: BTreeSet::new(),
+            delayed_until: Time(0),
             switch_disconnected: BTreeSet::new(),
             resets: BTreeSet::new(),
             boot: 1,
@@ -158,10 +163,19 @@ impl World {
             return event;
         }
         let has_rows = before.bridges != after.bridges;
+        let has_vlan_ports = before.vlan_ports != after.vlan_ports;
+        let applied = match (&order.work, &event) {
+            (Work::Transact { diff, .. }, Event::Transacted { outcome: Outcome::Applied, .. }) => diff,
+            _ => &HostDiff::empty(host, 0),
+        };
+        self.apply_flushes(machine, applied);
         if has_rows {
             self.tally.count("transactions applied");
             self.rewire();
+        } else if has_vlan_ports {
+            self.follow_paths();
         }
+        self.apply_announcements(machine, applied);
         self.judge_write(order, &before, has_rows);
         self.clear_restored();
         self.remember(machine, before);
@@ -246,7 +260,7 @@ impl World {
         };
         let it = &mut self.machines[machine];
         let mut picture = it.db.rows.clone();
-        set_carrier(&mut picture, it.no_carrier.is_empty());
+        set_vlan_link(&mut picture, it.link_down.is_empty());
         for (uuid, bridge) in &mut picture.bridges {
             let known = it.shown.get(uuid).filter(|known| known.row.is_one_with(bridge));
             if let Some(known) = known.filter(|known| known.reported.ports.iter().all(is_as_before)) {
@@ -273,6 +287,9 @@ impl World {
         it.backlog.clear();
         it.boot += 1;
         self.fabric.forget(machine);
+        for segment in self.segments.values_mut() {
+            segment.learned.retain(|(switch, _), _| *switch != Switch::Host(machine));
+        }
         self.orders.retain(|_, order| order.machine != machine || order.is_awaited);
         self.watch_silence(machine);
         self.rewire();
@@ -313,6 +330,7 @@ impl World {
         it.is_restored_after_cleanup = false;
         it.backups.clear();
         self.oracles.fences.renewed(machine);
+        self.stop_unplugged_vms(machine);
         self.break_sessions(machine);
         self.rewire();
     }
@@ -329,12 +347,19 @@ impl World {
     /// Restores an earlier database and restarts the server.
     pub fn put_back(&mut self, machine: usize, place: usize) {
         let it = &mut self.machines[machine];
-        let Some(earlier) = it.backups.get(place.checked_rem(it.backups.len()).unwrap_or(0)).cloned() else {
+        let Some(mut earlier) = it.backups.get(place.checked_rem(it.backups.len()).unwrap_or(0)).cloned()
+        else {
             return;
         };
         it.boot += 1;
         it.backlog.clear();
         let picture = it.db.rows.picture + 1;
+        // A VM that has left does not return with its row.
+        for bridge in earlier.bridges.values_mut() {
+            bridge
+                .guests
+                .retain(|name, _| it.db.rows.bridges.values().any(|now| now.guests.contains_key(name)));
+        }
         it.db.edit(|rows| *rows = ObservedHost { picture, ..earlier });
         it.is_restored = true;
         let bridges = it.db.rows.bridges.values().filter(|bridge| bridge.foreign_ports > 0);
@@ -344,6 +369,7 @@ impl World {
             self.consensus.hosts_to_forget().any(|host| self.machine_at(&host.ovsdb) == Some(machine));
         self.machines[machine].is_restored_after_cleanup = is_cleaned;
         self.oracles.fences.put_back(machine, &fence);
+        self.stop_unplugged_vms(machine);
         self.break_sessions(machine);
         self.rewire();
     }
@@ -387,30 +413,6 @@ impl World {
         self.rewire();
     }
 
-    /// Attaches a VM to a bridge, or detaches it.
-    pub fn plug(&mut self, machine: usize, place: usize, is_there: bool) {
-        let it = &mut self.machines[machine];
-        if !it.is_on() {
-            return;
-        }
-        let names: Vec<String> = it.db.rows.bridges.values().map(|bridge| bridge.name.clone()).collect();
-        let Some(name) = names.get(place.checked_rem(names.len()).unwrap_or(0)).cloned() else { return };
-        let count = it.plugged.entry(name.clone()).or_default();
-        *count = if is_there { *count + 1 } else { count.saturating_sub(1) };
-        let count = *count;
-        let guest = |number| {
-            let mac = format!("02:00:00:00:{machine:02x}:{number:02x}");
-            (format!("vm{number}"), ObservedGuest { mac, ..ObservedGuest::default() })
-        };
-        it.db.edit(|rows| {
-            for bridge in rows.bridges.values_mut().filter(|bridge| bridge.name == name) {
-                bridge.foreign_ports = count;
-                bridge.guests = (0..count).map(guest).collect();
-            }
-        });
-        self.changed(machine);
-    }
-
     /// Detaches all VMs from bridges that are no longer wanted.
     pub fn unplug_unwanted(&mut self) {
         let state = self.consensus.state().clone();
@@ -444,6 +446,7 @@ impl World {
                         bridge.guests.clear();
                     }
                 });
+                self.stop_unplugged_vms(machine);
                 self.changed(machine);
             }
         }

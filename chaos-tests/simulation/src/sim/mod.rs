@@ -6,11 +6,13 @@
 pub mod broken;
 mod clocks;
 pub mod consensus;
+pub mod ethernet;
 pub mod fabric;
 pub mod faults;
 mod heal;
 mod inject;
 pub mod leader_state;
+mod learning;
 pub mod machine;
 mod maintenance;
 pub mod operator;
@@ -24,6 +26,7 @@ pub mod session;
 mod shrink;
 mod time;
 mod trace;
+mod vms;
 pub mod world;
 
 pub use broken::Breakage;

@@ -338,6 +338,7 @@ impl World {
             changed.push(*machine);
         }
         for machine in &changed {
+            self.stop_unplugged_vms(*machine);
             self.changed(*machine);
         }
         if !changed.is_empty() {

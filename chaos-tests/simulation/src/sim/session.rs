@@ -110,6 +110,27 @@ impl World {
         it.is_on() && !it.management_cuts.values().any(|cut| cut.is_none_or(|only| only == replica))
     }
 
+    /// Whether orders and pictures pass without delay, and none is still late from an earlier fault.
+    pub fn is_prompt(&self, session: &Session) -> bool {
+        let Some(number) = session.machine else { return false };
+        let machine = &self.machines[number];
+        session.is_up
+            && session.was_shown
+            && session.late.is_empty()
+            && self.reaches(session.replica, number)
+            && machine.serves()
+            && machine.slowed.is_empty()
+            && machine.resets.is_empty()
+            && machine.delayed_until < self.now
+    }
+
+    /// Notes that a fault delays a message to or from a machine.
+    fn delay(&mut self, machine: usize, delay: Duration) -> Duration {
+        let until = &mut self.machines[machine].delayed_until;
+        *until = (self.now + delay).max(*until);
+        delay
+    }
+
     /// An attempt to connect is over.
     pub fn dial(&mut self, id: u64) {
         let Some(session) = self.sessions.get(&id) else { return };
@@ -276,7 +297,8 @@ impl World {
         if self.machines[machine].slowed.is_empty() {
             self.rng.network.micros(150, 6_000)
         } else {
-            self.rng.network.millis(20, 6_500)
+            let delay = self.rng.network.millis(20, 6_500);
+            self.delay(machine, delay)
         }
     }
 
@@ -301,7 +323,8 @@ impl World {
                 .get(&order.session)
                 .is_some_and(|session| session.is_up && session.connection == order.connection);
             if is_alive {
-                return self.later(Duration::from_millis(200), SimEvent::Executes(number));
+                let delay = self.delay(machine, Duration::from_millis(200));
+                return self.later(delay, SimEvent::Executes(number));
             }
             if self.rng.network.chance(70) {
                 self.orders.remove(&number);
@@ -375,7 +398,8 @@ impl World {
         let delay = if self.machines[machine].slowed.is_empty() {
             self.rng.network.micros(100, 3_000)
         } else {
-            self.rng.network.millis(5, 2_000)
+            let delay = self.rng.network.millis(5, 2_000);
+            self.delay(machine, delay)
         };
         self.later(delay, SimEvent::Show(id));
     }
@@ -387,11 +411,12 @@ impl World {
             return;
         };
         let Some(machine) = session.machine else { return };
-        if !self.reaches(session.replica, machine) || !self.machines[machine].serves() {
-            return self.later(Duration::from_millis(150), SimEvent::Show(id));
-        }
-        if !session.late.is_empty() {
-            return self.later(Duration::from_millis(150), SimEvent::Show(id));
+        if !self.reaches(session.replica, machine)
+            || !self.machines[machine].serves()
+            || !session.late.is_empty()
+        {
+            let delay = self.delay(machine, Duration::from_millis(150));
+            return self.later(delay, SimEvent::Show(id));
         }
         let (replica, generation, host) = (session.replica, session.generation, session.host);
         let Some(session) = self.sessions.get_mut(&id) else { return };

@@ -8,7 +8,7 @@ use std::{
 };
 
 use asterism_model::{
-    ClusterId, ClusterSettings, Command, FeatureLevel, HostRef, NodeId, Operation, SealedSecret,
+    ClusterId, ClusterSettings, Command, FeatureLevel, HostRef, NetworkId, NodeId, Operation, SealedSecret,
     SettingsChange, Timestamp, TransportName, XapiAccess, XapiTrust,
 };
 use asterism_planner::Event;
@@ -16,7 +16,9 @@ use asterism_planner::Event;
 use super::{
     Breakage, Fault, Options, Rng, Tally, Time, Violation,
     consensus::Consensus,
+    ethernet::{Arrivals, Mac, Segment},
     fabric::{Fabric, Place},
+    learning::{AGEING, SHORT_AGEING},
     machine::Machine,
     operator::{Operator, OperatorEvent, name},
     pools::{PoolEvent, PoolLink, XapiSide},
@@ -49,6 +51,12 @@ pub struct World {
     /// Faults that cut two machines off from one another.
     pub cut_links: BTreeMap<(usize, usize), BTreeSet<usize>>,
     pub fabric: Fabric,
+    pub segments: BTreeMap<NetworkId, Segment>,
+    /// How long the switches of hosts keep a learned address.
+    pub ageing: Duration,
+    /// Whether nearly each bridge gets a VM. Bridges without one can be deleted at any moment.
+    pub has_many_vms: bool,
+    pub last_mac: Mac,
     /// The machine that owns each transport address.
     pub addresses: BTreeMap<IpAddr, usize>,
     pub sides: Vec<XapiSide>,
@@ -77,6 +85,7 @@ pub struct Streams {
     pub consensus: Rng,
     pub network: Rng,
     pub vms: Rng,
+    pub frames: Rng,
 }
 
 /// A scheduled event.
@@ -109,6 +118,10 @@ pub enum SimEvent {
     Pool(PoolEvent),
     Operator(usize, OperatorEvent),
     Vms,
+    Traffic,
+    /// Switches count a VM's earlier frame, and learn from it again.
+    Relearns(NetworkId, Mac, Arrivals),
+    Probes,
 }
 
 /// The transport of all tunnels in every pool.
@@ -122,6 +135,8 @@ impl World {
         let mut rng = Rng::of(seed, "layout");
         let replicas = options.replicas.unwrap_or_else(|| if rng.chance(80) { 3 } else { 5 });
         let pools = options.pools.unwrap_or_else(|| rng.choose(&[(3, 1), (5, 2), (3, 3)]));
+        let mut frames = Rng::of(seed, "frames");
+        let (ageing, has_many_vms) = (frames.choose(&[(4, AGEING), (1, SHORT_AGEING)]), frames.chance(75));
         let mut world = Self {
             now: Time(0),
             queue: Queue::default(),
@@ -130,6 +145,7 @@ impl World {
                 consensus: Rng::of(seed, "consensus"),
                 network: Rng::of(seed, "network"),
                 vms: Rng::of(seed, "vms"),
+                frames,
             },
             broken: options.broken,
             consensus: Consensus::default(),
@@ -140,6 +156,10 @@ impl World {
             machines: Vec::new(),
             cut_links: BTreeMap::new(),
             fabric: Fabric::default(),
+            segments: BTreeMap::new(),
+            ageing,
+            has_many_vms,
+            last_mac: 0,
             addresses: BTreeMap::new(),
             sides: Vec::new(),
             operators: (1..=rng.between(1, 3))
@@ -205,6 +225,8 @@ impl World {
         self.queue.put(FIRST_PHASE, SimEvent::Heals);
         self.queue.put(Time(1), SimEvent::RaftTick);
         self.queue.put(Time::millis(800), SimEvent::Vms);
+        self.queue.put(Time::millis(800), SimEvent::Traffic);
+        self.queue.put(Time::millis(800), SimEvent::Probes);
         for operator in 0..self.operators.len() {
             self.act_later(operator);
         }
@@ -273,20 +295,11 @@ impl World {
             SimEvent::BfdTurns(place, turn) => self.bfd_turns(place, turn),
             SimEvent::Pool(news) => self.pool_event(news),
             SimEvent::Operator(operator, news) => self.operator_event(operator, news),
-            SimEvent::Vms => self.move_vms(),
+            SimEvent::Vms => self.start_or_stop_vm(),
+            SimEvent::Traffic => self.use_networks(),
+            SimEvent::Relearns(network, mac, arrivals) => self.learn(network, mac, &arrivals),
+            SimEvent::Probes => self.probe_vms(),
         }
-    }
-
-    /// VMs come and go.
-    fn move_vms(&mut self) {
-        if self.healing.is_some() {
-            return;
-        }
-        let (machine, place) = (self.rng.vms.index(self.machines.len()), self.rng.vms.index(8));
-        let comes = self.rng.vms.chance(60);
-        self.plug(machine, place, comes);
-        let delay = self.rng.vms.millis(300, 5_000);
-        self.later(delay, SimEvent::Vms);
     }
 
     /// Records an oracle's result. The first violation ends the run.

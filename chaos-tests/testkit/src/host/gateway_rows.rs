@@ -18,7 +18,7 @@ pub(super) fn site_bridges() -> BTreeMap<RowUuid, SiteBridge> {
 }
 
 /// Plugs or pulls the cables to the VLANs.
-pub fn set_carrier(rows: &mut ObservedHost, is_up: bool) {
+pub fn set_vlan_link(rows: &mut ObservedHost, is_up: bool) {
     rows.site_bridges
         .values_mut()
         .flat_map(|bridge| &mut bridge.nics)

@@ -12,7 +12,7 @@ use asterism_planner::{loop_guard::Layout, reconciler::ClaimOutcome};
 mod gateway_rows;
 mod plugin_rows;
 
-pub use gateway_rows::{SITE_BRIDGE, set_carrier};
+pub use gateway_rows::{SITE_BRIDGE, set_vlan_link};
 
 /// One host.
 #[derive(Debug, Clone)]

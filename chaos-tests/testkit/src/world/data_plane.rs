@@ -31,8 +31,8 @@ impl World {
     }
 
     /// Plugs or pulls a host's cables to the VLANs.
-    pub fn set_carrier(&mut self, host: HostId, is_up: bool) {
-        self.hosts.get_mut(&host).unwrap().edit(|rows| crate::host::set_carrier(rows, is_up));
+    pub fn set_vlan_link(&mut self, host: HostId, is_up: bool) {
+        self.hosts.get_mut(&host).unwrap().edit(|rows| crate::host::set_vlan_link(rows, is_up));
         self.changed(host);
     }
 

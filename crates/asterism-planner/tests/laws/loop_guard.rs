@@ -187,7 +187,7 @@ impl Step {
                     world.set_link_cut(one, other, false);
                 }
             }
-            Self::NicLink(place, is_up) => world.set_carrier(host(*place), *is_up),
+            Self::NicLink(place, is_up) => world.set_vlan_link(host(*place), *is_up),
             Self::Empty(place) => world.empty(host(*place)),
             Self::Stall(place) => world.hosts.get_mut(&host(*place)).unwrap().is_stalled ^= true,
             Self::Operate(verb, one, other) => {

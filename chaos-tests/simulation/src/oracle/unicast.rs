@@ -1,0 +1,201 @@
+//! A switch that expects an idle VM at the wrong port drops its frames for minutes, while rows and BFD look
+//! right. So whenever a network has rested for the time of a repair, a unicast frame must reach each VM from
+//! each switch whose broadcasts reach it. The site's switch is one of them.
+//!
+//! Each excuse is a limit in FAILURES or GATEWAY. It removes only the entries that are wrong at that moment.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use asterism_model::{NetworkId, StoredFence};
+
+use crate::sim::{
+    Time,
+    ethernet::{Frame, Interface, LOCAL, Mac, Segment, Switch},
+    leader_state::LeaderState,
+    world::{SimEvent, World},
+};
+
+const PROBED_EACH: Duration = Duration::from_millis(100);
+/// The time for a flush, after BFD has shown a change.
+const REPAIR: Duration = Duration::from_millis(300);
+/// The time for a gateway's rounds of announcements.
+const GATEWAY_REPAIR: Duration = Duration::from_millis(1500);
+/// The root announces five VMs a second.
+const BEACON: Duration = Duration::from_millis(200);
+
+#[derive(Default)]
+pub struct Unicast {
+    /// The networks that have changed since their last check.
+    repairs: BTreeMap<NetworkId, Repair>,
+    epoch: u64,
+}
+
+#[derive(Default)]
+struct Repair {
+    rests_since: Time,
+    /// Whether the leader may have missed a change.
+    is_unseen: bool,
+}
+
+impl Unicast {
+    /// Whether a check is about to happen. None is while a removed host keeps restored tunnels.
+    pub fn is_pending(&self, now: Time) -> bool {
+        self.repairs.values().any(|repair| repair.rests_since < now)
+    }
+
+    fn disturb(&mut self, network: NetworkId, now: Time, is_unseen: bool) {
+        let repair = self.repairs.entry(network).or_default();
+        *repair = Repair { rests_since: now, is_unseen: repair.is_unseen || is_unseen };
+    }
+}
+
+impl World {
+    /// The interfaces of a network have changed.
+    pub fn note_paths(&mut self, network: NetworkId, before: &[Interface]) {
+        let is_new = |end: &&Interface| !before.iter().any(|old| old.row == end.row && old.is_used);
+        let mut taken = self.segments[&network].interfaces.iter().filter(|end| end.is_used).filter(is_new);
+        let is_unseen = taken.any(|end| self.is_out_of_reach(end.switch));
+        self.oracles.unicast.disturb(network, self.now, is_unseen);
+    }
+
+    /// A VM has moved between two machines.
+    pub fn note_migration(&mut self, network: NetworkId, mac: Mac, machines: [usize; 2]) {
+        let is_unseen = machines.into_iter().any(|machine| self.is_out_of_reach(Switch::Host(machine)));
+        self.oracles.unicast.disturb(network, self.now, is_unseen);
+        if !self.is_mesh(network) {
+            self.excuse(network, mac, "addresses excused: a migration in stars");
+        }
+    }
+
+    /// Checks each network whose repair must have ended.
+    pub fn probe_vms(&mut self) {
+        self.later(PROBED_EACH, SimEvent::Probes);
+        let (now, epoch) = (self.now, self.consensus.state().epoch());
+        let is_new_leader = std::mem::replace(&mut self.oracles.unicast.epoch, epoch) != epoch;
+        for (network, segment) in &mut self.segments {
+            segment.learned.retain(|_, entry| entry.expires > now);
+            if is_new_leader {
+                self.oracles.unicast.disturb(*network, now, true);
+            }
+        }
+        for (network, mut repair) in std::mem::take(&mut self.oracles.unicast.repairs) {
+            let Some(segment) = self.segments.get(&network) else { continue };
+            let macs = Vec::from_iter(segment.vms.keys().copied());
+            let is_unsettled = |switch| match switch {
+                Switch::Host(_) => self.is_out_of_reach(switch),
+                Switch::Site(_) => !self.has_gateway(network),
+            };
+            if switches(segment).into_iter().any(is_unsettled)
+                || self.fabric.ends.values().any(|end| end.network == network && end.coming != end.reported)
+            {
+                repair.rests_since = now + PROBED_EACH;
+            }
+            let rest = now.since(repair.rests_since);
+            // Networks with a gateway are repaired whatever the leader has seen.
+            let limit = if self.has_gateway(network) {
+                GATEWAY_REPAIR + macs.iter().map(|_| BEACON).sum()
+            } else {
+                if rest >= PROBED_EACH && std::mem::take(&mut repair.is_unseen) {
+                    macs.iter().for_each(|mac| {
+                        self.excuse(network, *mac, "addresses excused: no leader saw the change")
+                    });
+                }
+                REPAIR
+            };
+            if rest < limit {
+                self.oracles.unicast.repairs.insert(network, repair);
+                continue;
+            }
+            for mac in macs {
+                let verdict = self.probe(network, mac);
+                self.judge("unicast", verdict);
+                // Only a learned address can become wrong, so most VMs answer.
+                if self.rng.frames.chance(70) {
+                    self.broadcast(network, mac);
+                }
+            }
+        }
+    }
+
+    fn probe(&mut self, network: NetworkId, mac: Mac) -> Result<(), String> {
+        let segment = &self.segments[&network];
+        let vm = segment.vms[&mac];
+        let home = Switch::Host(vm.machine);
+        let connected = segment.send_from(home, Frame::Flooded);
+        // A standby that uses its patch sends no beacon.
+        let gets_beacon = vm.is_in_inventory
+            && !segment.interfaces.iter().any(|end| {
+                end.is_bonded
+                    && end
+                        .peer
+                        .is_some_and(|peer| matches!(peer.0, Switch::Site(_)) && connected.contains(&peer))
+            });
+        if !gets_beacon && segment.port_of(home, mac).is_none() {
+            self.excuse_at(network, mac, "addresses excused: nothing can announce the VM", |switch| {
+                matches!(switch, Switch::Site(_))
+            });
+        }
+        let segment = &self.segments[&network];
+        for (from, _) in connected.into_iter().filter(|(switch, _)| *switch != home) {
+            self.tally.count(match from {
+                Switch::Site(_) => "unicast probes from VLANs",
+                Switch::Host(_) if self.healing.is_some() => "unicast probes after the faults",
+                Switch::Host(_) => "unicast probes between the faults",
+            });
+            let way = segment.send_from(from, Frame::UnicastTo(mac));
+            let is_delivered = segment.port_of(home, mac).is_none_or(|port| port == LOCAL);
+            if !is_delivered || way.iter().all(|(switch, _)| *switch != home) {
+                let wrong = Vec::from_iter(
+                    wrong_switches(segment, mac).into_iter().map(|switch| self.switch_name(switch)),
+                );
+                let (from, home, wrong) = (self.switch_name(from), self.switch_name(home), wrong.join(", "));
+                return Err(format!(
+                    "{from} does not reach vm{mac} of {network} on {home}: wrong port on {wrong}"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn excuse(&mut self, network: NetworkId, mac: Mac, why: &'static str) {
+        self.excuse_at(network, mac, why, |_| true);
+    }
+
+    fn excuse_at(&mut self, network: NetworkId, mac: Mac, why: &'static str, applies: fn(Switch) -> bool) {
+        let segment = self.segments.entry(network).or_default();
+        for switch in wrong_switches(segment, mac).into_iter().filter(|switch| applies(*switch)) {
+            segment.learned.remove(&(switch, mac));
+            self.tally.count(why);
+        }
+    }
+
+    /// Whether a host forwards frames, while no leader can read and write its rows without delay.
+    fn is_out_of_reach(&self, switch: Switch) -> bool {
+        let Switch::Host(number) = switch else { return false };
+        let (machine, epoch) = (&self.machines[number], self.consensus.state().epoch());
+        let has_session = self.sessions.values().any(|session| {
+            let replica = &self.replicas[session.replica];
+            session.machine == Some(number)
+                && self.is_prompt(session)
+                && replica.is_running()
+                && matches!(&replica.leader_state, LeaderState::Leading(leading) if leading.epoch == epoch)
+        });
+        let is_claimed = matches!(machine.db.rows.fence, StoredFence::Present(fence) if fence.epoch == epoch);
+        machine.switches() && !(has_session && is_claimed && machine.switch_disconnected.is_empty())
+    }
+}
+
+fn switches(segment: &Segment) -> BTreeSet<Switch> {
+    segment.interfaces.iter().map(|end| end.switch).collect()
+}
+
+/// The switches that expect a VM at a port where its frames would not arrive.
+fn wrong_switches(segment: &Segment, mac: Mac) -> Vec<Switch> {
+    let right = segment.send_from(Switch::Host(segment.vms[&mac].machine), Frame::Flooded);
+    let entries = segment.learned.iter().filter(|((_, known), _)| *known == mac);
+    let expected = entries.map(|((switch, _), entry)| (*switch, entry.port));
+    expected.filter(|arrival| !right.contains(arrival)).map(|(switch, _)| switch).collect()
+}

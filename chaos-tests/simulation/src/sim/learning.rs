@@ -1,0 +1,171 @@
+//! OVSDB has no command for MAC tables, so the product changes them by side effects. This applies these
+//! effects, and those of bonds and faults, to the [model](super::ethernet).
+
+use std::{collections::BTreeMap, time::Duration};
+
+use asterism_model::{Beacon, BfdState, HostDiff, NetworkId, PortChange, RowUuid};
+
+use super::{
+    Breakage,
+    ethernet::{Arrivals, Entry, Frame, Interface, LOCAL, Mac, Switch},
+    vms::address,
+    world::{SimEvent, World},
+};
+
+/// The default lifetime of a learned address.
+pub const AGEING: Duration = Duration::from_secs(300);
+/// The least that Open vSwitch accepts. Only this one ends within a run.
+pub const SHORT_AGEING: Duration = Duration::from_secs(15);
+/// The share of a failover's announcements that is lost, as in a burst of hundreds.
+const LOST_PERCENT: u64 = 10;
+
+impl World {
+    /// Updates the switches after a change of rows, links or bonds.
+    pub fn follow_paths(&mut self) {
+        for (network, interfaces) in self.interfaces() {
+            let segment = self.segments.entry(network).or_default();
+            if segment.interfaces == interfaces {
+                continue;
+            }
+            let before = segment.interfaces.clone();
+            let announcing = segment.reconfigure(interfaces);
+            self.note_paths(network, &before);
+            for active in announcing {
+                let is_left = |end: &&Interface| {
+                    (end.switch, end.port) == (active.switch, active.port)
+                        && end.is_used
+                        && end.row != active.row
+                };
+                let left = before.iter().find(is_left);
+                if self.broken != Some(Breakage::BondsSilent) {
+                    self.announce(network, &active, if left.is_some() { LOST_PERCENT } else { 0 });
+                }
+                if let Some(left) = left {
+                    self.count_last_frame(network, left);
+                }
+            }
+        }
+    }
+
+    /// Applies a transaction's flushes. They precede the announcements that it causes.
+    pub fn apply_flushes(&mut self, machine: usize, diff: &HostDiff) {
+        for change in diff.change_ports.iter().filter(|change| change.forgets) {
+            if self.broken != Some(self.breakage_of_flush(change, diff)) {
+                self.trace
+                    .note(self.now, format_args!("{} flushes {}", self.machines[machine].label, change.name));
+                self.segments.entry(change.network).or_default().flush(Switch::Host(machine), change.port);
+            }
+        }
+    }
+
+    /// Sends the frames of a transaction's announcers and beacons.
+    pub fn apply_announcements(&mut self, machine: usize, diff: &HostDiff) {
+        for change in &diff.change_ports {
+            let Some(segment) = self.segments.get(&change.network) else { continue };
+            let mut used = segment.interfaces.iter().filter(|end| end.is_used);
+            let Some(&exit) = used.find(|end| (end.switch, end.port) == (Switch::Host(machine), change.port))
+            else {
+                continue;
+            };
+            if let Some(Beacon::Start { mac, .. }) = &change.beacon
+                && let Some(&mac) = segment.vms.keys().find(|known| address(**known) == *mac)
+                && self.broken != Some(Breakage::BeaconsSilent)
+            {
+                self.learn(change.network, mac, &segment.send_through(&exit, Frame::BroadcastFrom(mac)));
+            }
+            // An announcer makes a plain port a bond, which uses no member without BFD.
+            if change.announces && exit.is_enabled && self.broken != Some(Breakage::AnnouncersSilent) {
+                self.announce(change.network, &exit, 0);
+            }
+        }
+    }
+
+    pub fn learn(&mut self, network: NetworkId, mac: Mac, arrivals: &Arrivals) {
+        let segment = self.segments.entry(network).or_default();
+        for &(switch, port) in arrivals {
+            let ageing = if matches!(switch, Switch::Host(_)) { self.ageing } else { AGEING };
+            if port == LOCAL || segment.interfaces.iter().any(|end| (end.switch, end.port) == (switch, port))
+            {
+                segment.learned.insert((switch, mac), Entry { port, expires: self.now + ageing });
+            }
+        }
+    }
+
+    pub fn switch_name(&self, switch: Switch) -> String {
+        match switch {
+            Switch::Host(machine) => self.machines[machine].label.to_string(),
+            Switch::Site(tag) => format!("VLAN {tag}"),
+        }
+    }
+
+    fn announce(&mut self, network: NetworkId, exit: &Interface, lost_percent: u64) {
+        let mut macs = self.segments[&network].behind(exit);
+        macs.retain(|_| !self.rng.frames.chance(lost_percent));
+        self.trace.note(
+            self.now,
+            format_args!("{} announces {macs:?} in {network}", self.switch_name(exit.switch)),
+        );
+        for mac in macs {
+            self.learn(network, mac, &self.segments[&network].send_through(exit, Frame::BroadcastFrom(mac)));
+        }
+    }
+
+    /// A bond has left a tunnel that works. Revalidators count a VM's last broadcast late, and learn the old
+    /// path from it again. The bond's own switch does so from the copy that it had dropped (ADR 27).
+    fn count_last_frame(&mut self, network: NetworkId, left: &Interface) {
+        let segment = &self.segments[&network];
+        let is_local = |mac: &Mac| segment.port_of(left.switch, *mac) == Some(LOCAL);
+        let talks = |mac: &Mac| segment.vms.get(mac).is_some_and(|vm| !vm.is_idle);
+        let Some(mac) = segment.behind(left).into_iter().filter(is_local).find(talks) else { return };
+        let arrivals = segment.send_through(left, Frame::BroadcastFrom(mac));
+        let delay = self.rng.frames.millis(8, 84);
+        self.later(delay, SimEvent::Relearns(network, mac, arrivals));
+    }
+
+    /// The planted bug that drops this kind of flush.
+    fn breakage_of_flush(&self, change: &PortChange, diff: &HostDiff) -> Breakage {
+        let topology = self.consensus.state().topologies().get(&change.network);
+        if topology.is_some_and(|topology| topology.temporary_vni.is_some())
+            || !diff.change_interfaces.is_empty()
+        {
+            Breakage::ConversionsUnflushed
+        } else if self.has_gateway(change.network) {
+            Breakage::GatewaysUnflushed
+        } else if self.is_mesh(change.network) {
+            Breakage::MeshesUnflushed
+        } else {
+            Breakage::StarsUnflushed
+        }
+    }
+
+    /// The interfaces of each network, as the fabric has them now.
+    fn interfaces(&self) -> BTreeMap<NetworkId, Vec<Interface>> {
+        let mut all: BTreeMap<_, _> = self.segments.keys().map(|network| (*network, Vec::new())).collect();
+        for (&(number, row), end) in &self.fabric.ends {
+            let (machine, interfaces) = (&self.machines[number], all.entry(end.network).or_default());
+            let mut interface = Interface {
+                switch: Switch::Host(number),
+                port: end.port,
+                row,
+                peer: end.peer.filter(|_| end.is_live).map(|(far, row)| (Switch::Host(far), row)),
+                is_used: if end.is_bonded { self.fabric.is_used((number, row)) } else { !end.is_blocked },
+                is_enabled: end.reported == BfdState::Up,
+                is_bonded: end.is_bonded,
+                is_open: end.is_open,
+                is_protected: end.is_protected,
+                is_blocked: end.is_blocked,
+            };
+            if end.is_patch
+                && machine.switches()
+                && machine.link_down.is_empty()
+                && let Some(vlan) = machine.db.rows.vlan_ports.get(&end.network)
+            {
+                let (switch, port) = (Switch::Site(vlan.place.tag), RowUuid(number as u128 + 1));
+                interfaces.push(Interface::plain(switch, port, (interface.switch, row)));
+                interface.peer = Some((switch, port));
+            }
+            interfaces.push(interface);
+        }
+        all
+    }
+}

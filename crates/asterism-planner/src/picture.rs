@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, net::IpAddr, ops::Deref, sync::Arc};
 
 use asterism_model::{
-    BfdState, HostId, NetworkId, NetworkState, ObservedBridge, ObservedHost, ObservedPort, RowUuid,
+    BfdState, HostId, NetworkId, ObservedBridge, ObservedHost, ObservedPort, RowUuid,
     target::{is_carrier_network, tunnel_peer},
 };
 
@@ -53,7 +53,7 @@ struct TunnelEnd {
 
 impl Picture {
     /// Builds the picture that follows `before`.
-    pub fn after(before: Option<&Self>, shown: Arc<ObservedHost>, arrival: &Arrival<'_>) -> Self {
+    pub fn after(before: Option<&Self>, shown: Arc<ObservedHost>, arrival: &Arrival) -> Self {
         let known = before.into_iter().flat_map(|before| before.shown.bridges.iter().zip(&before.contents));
         let mut known = known.peekable();
         let contents = shown.bridges.iter().map(|(uuid, bridge)| {
@@ -216,8 +216,7 @@ impl Contents {
 
 impl From<ObservedHost> for Picture {
     fn from(shown: ObservedHost) -> Self {
-        let state = &NetworkState::default();
-        let arrival = Arrival { state, is_new_session: true, suspects: Assumptions::new(), now: Tick(0) };
+        let arrival = Arrival { is_new_session: true, suspects: Assumptions::new(), now: Tick(0) };
         Self::after(None, Arc::new(shown), &arrival)
     }
 }

@@ -13,9 +13,7 @@ use crate::{FlapDamping, HealthTimeouts, Picture, Tick, scope::Scope};
 mod tunnels;
 mod view;
 
-pub use tunnels::{
-    ActiveUplink, Arrival, Assumption, Assumptions, Basis, Member, TunnelEvidence, TunnelTable,
-};
+pub use tunnels::{Arrival, Assumption, Assumptions, Basis, Member, TunnelEvidence, TunnelTable};
 pub(crate) use view::View;
 
 /// The leader's view of all hosts at one moment. Each new leader starts with an empty one.

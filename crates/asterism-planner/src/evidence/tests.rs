@@ -65,27 +65,11 @@ fn a_second_restart_is_waited_for_as_long() {
     assert!(is_up(&world, LEAF, CENTER));
 }
 
-#[test]
-fn the_table_forgets_the_bond_of_a_deleted_network() {
-    let mut world = world();
-    let uplink =
-        |world: &World| world.leader().reconciler.evidence().pictures[&LEAF].tunnels().uplink(NETWORK);
-    assert_eq!(uplink(&world).map(|uplink| uplink.peer), Some(CENTER));
-    world.operate("delete n");
-    world.settle();
-    assert_eq!(uplink(&world), None);
-}
-
 /// The table after reports on the tunnels to hosts 1, 2 and so on.
 fn next(table: &TunnelTable, states: &[BfdState]) -> TunnelTable {
     let report =
         |(peer, state): (u32, &BfdState)| TunnelEvidence::reported(NETWORK, HostId(peer), *state, Tick(0));
-    let arrival = Arrival {
-        state: &Default::default(),
-        is_new_session: false,
-        suspects: Assumptions::new(),
-        now: Tick(9),
-    };
+    let arrival = Arrival { is_new_session: false, suspects: Assumptions::new(), now: Tick(9) };
     table.next((1..).zip(states).map(report).collect(), [].into_iter(), &arrival)
 }
 

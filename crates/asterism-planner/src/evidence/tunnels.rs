@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use asterism_model::{BfdState, HostId, NetworkId, NetworkState};
+use asterism_model::{BfdState, HostId, NetworkId};
 
 use crate::{Path, Tick, timing};
 
@@ -15,8 +15,8 @@ use crate::{Path, Tick, timing};
 pub struct TunnelTable {
     /// Sorted by network and peer.
     tunnels: Vec<TunnelEvidence>,
-    /// An entry outlives the bond's rows, so that a host that returns empty still has a previous uplink.
-    bonds: BTreeMap<NetworkId, BondEvidence>,
+    /// The member that each bond uses.
+    active: BTreeMap<NetworkId, Member>,
     assumptions: Assumptions,
 }
 
@@ -56,12 +56,6 @@ pub enum Basis {
     FailedSentinel(NetworkId),
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-struct BondEvidence {
-    active: Option<Member>,
-    uplink: Option<ActiveUplink>,
-}
-
 /// A member of a bond.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Member {
@@ -70,18 +64,8 @@ pub enum Member {
     Patch,
 }
 
-/// The tunnel that a bond was last seen to use.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ActiveUplink {
-    pub peer: HostId,
-    pub since: Tick,
-    /// The one that it used before, if this leader saw it.
-    pub before: Option<HostId>,
-}
-
 /// What the leader knows when a picture arrives, apart from the previous one.
-pub struct Arrival<'a> {
-    pub state: &'a NetworkState,
+pub struct Arrival {
     /// Assumptions end with their session.
     pub is_new_session: bool,
     /// The tunnels whose sentinel has failed in this picture.
@@ -125,10 +109,10 @@ impl TunnelTable {
         &self,
         mut tunnels: Vec<TunnelEvidence>,
         active: impl Iterator<Item = (NetworkId, Member)>,
-        arrival: &Arrival<'_>,
+        arrival: &Arrival,
     ) -> Self {
         tunnels.sort_by_key(TunnelEvidence::key);
-        let mut next = Self { tunnels, bonds: self.bonds.clone(), assumptions: Assumptions::new() };
+        let mut next = Self { tunnels, ..Self::default() };
         next.assumptions = next.assume(self, arrival);
         let mut earlier = self.cursor();
         for tunnel in &mut next.tunnels {
@@ -142,12 +126,16 @@ impl TunnelTable {
                 tunnel.follow(before, arrival.now);
             }
         }
-        next.follow_bonds(active, arrival);
+        // The address that identifies the active member is missing together with the BFD states.
+        if !next.assumptions.is_empty() && !next.is_reporting() {
+            next.active.clone_from(&self.active);
+        }
+        next.active.extend(active);
         next
     }
 
     /// The assumptions that hold for these reports.
-    fn assume(&self, before: &Self, arrival: &Arrival<'_>) -> Assumptions {
+    fn assume(&self, before: &Self, arrival: &Arrival) -> Assumptions {
         let none = Assumptions::new();
         let earlier = if arrival.is_new_session { &none } else { &before.assumptions };
         let mut assumptions = earlier.clone();
@@ -171,25 +159,6 @@ impl TunnelTable {
             holds && arrival.now < assumption.until
         });
         assumptions
-    }
-
-    fn follow_bonds(&mut self, active: impl Iterator<Item = (NetworkId, Member)>, arrival: &Arrival<'_>) {
-        // The address that identifies the active member is missing together with the BFD states.
-        let keeps_members = !self.assumptions.is_empty() && !self.is_reporting();
-        self.bonds.retain(|network, bond| {
-            bond.active = bond.active.filter(|_| keeps_members);
-            arrival.state.networks().contains_key(network)
-        });
-        for (network, member) in active {
-            let bond = self.bonds.entry(network).or_default();
-            bond.active = Some(member);
-            let before = bond.uplink.map(|uplink| uplink.peer);
-            if let Member::Tunnel(peer) = member
-                && before != Some(peer)
-            {
-                bond.uplink = Some(ActiveUplink { peer, since: arrival.now, before });
-            }
-        }
     }
 
     /// Finds the entries for the tunnels of another table, which must be asked for in their order.
@@ -225,20 +194,7 @@ impl TunnelTable {
 
     /// The member that the network's bond uses. `None`: unknown, or there is no bond.
     pub fn active(&self, network: NetworkId) -> Option<Member> {
-        self.bonds.get(&network)?.active
-    }
-
-    pub fn uplink(&self, network: NetworkId) -> Option<ActiveUplink> {
-        self.bonds.get(&network)?.uplink
-    }
-
-    /// The networks whose bond uses another tunnel than in an earlier table.
-    pub fn switched_since(&self, before: &Self) -> impl Iterator<Item = NetworkId> {
-        let switched = self.bonds.iter().filter(|(network, bond)| {
-            bond.uplink.is_some_and(|uplink| uplink.before.is_some())
-                && bond.uplink != before.uplink(**network)
-        });
-        switched.map(|(network, _)| *network)
+        self.active.get(&network).copied()
     }
 
     /// The tunnels that had another state in an earlier table: each as it was, and as it is.

@@ -215,7 +215,7 @@ impl Reconciler {
         pools.match_state(context, outbox, now);
         pools.follow_trust(context, outbox, &before, now);
         let Some(affected) = affected else { return };
-        self.flushes.follow_state(&context.state);
+        self.flushes.follow_state(&before, &context.state);
         self.overload.follow_state(&before, &context.state, now);
         outbox.proposals.drop_reports(&context.state);
         bonds.steering.reconsider_moves(now);
@@ -286,7 +286,7 @@ impl Reconciler {
         let Some(lane) = lanes.get_mut(host).filter(|_| !self.duplicates.contains(host)) else { return };
         let (before, is_new_session) = (lane.picture().cloned(), !lane.evidence().answers());
         let before = before.as_deref();
-        let arrival = Arrival { state: &context.state, is_new_session, suspects, now };
+        let arrival = Arrival { is_new_session, suspects, now };
         let picture = &Arc::new(Picture::after(before, shown, &arrival));
         let has_new_evidence = lane.observe(Arc::clone(picture), context.leadership, now);
         let changed = &before.map_or(Vec::new(), |before| picture.tunnels().changed_since(before.tunnels()));

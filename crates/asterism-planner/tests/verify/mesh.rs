@@ -256,6 +256,19 @@ fn ports_to_the_host_that_a_vm_has_left_are_flushed() {
 }
 
 #[test]
+fn a_host_that_did_not_answer_flushes_when_it_returns() {
+    let mut world = mesh();
+    let (silent, before) = (host(&world, "p1/a"), flushes(&world, "p2/d"));
+    set_vms(&mut world, "p2/d", &["vm"]);
+    world.set_reachable(silent, false);
+    world.settle();
+    set_vms(&mut world, "p2/d", &[]);
+    world.set_reachable(silent, true);
+    world.settle();
+    assert_eq!(flushes(&world, "p2/d"), before + 1);
+}
+
+#[test]
 fn a_flush_waits_until_the_switch_has_applied_the_previous_one() {
     let mut world = mesh();
     let (slow, before) = (host(&world, "p1/a"), flushes(&world, "p2/d"));

@@ -2,10 +2,13 @@
 
 use asterism_model::{BfdState, HostId, NetworkId, NetworkState};
 
-use super::triggers::{Cause, Due, Trigger};
+use super::{
+    paths::Paths,
+    triggers::{Cause, Due, Trigger},
+};
 use crate::{
-    Targets, Tick,
-    evidence::{ActiveUplink, TunnelEvidence, View},
+    Tick,
+    evidence::{TunnelEvidence, View},
     reconciler::hosts::Lanes,
     timing,
 };
@@ -38,9 +41,10 @@ impl Job {
 type Assigned = Vec<(HostId, Job)>;
 
 /// The jobs of a trigger. `None`: it is not due yet.
-pub fn of<'a>(
+pub fn of(
+    state: &NetworkState,
     lanes: &Lanes,
-    targets: impl Fn() -> &'a Targets<'a>,
+    paths: &Paths,
     Trigger { network, cause }: Trigger,
     due: Due,
     now: Tick,
@@ -50,20 +54,26 @@ pub fn of<'a>(
         Due::WhenReported { down_since } => down_since,
         Due::At(_) | Due::Done => return None,
     };
+    let both_paths = |host, left| {
+        paths.outdated_ports(network, host, left).into_iter().map(|(host, peer)| (host, Job::Flush(peer)))
+    };
     Some(match cause {
-        Cause::BondSwitched(host) => both_paths(lanes, targets(), network, host),
+        Cause::UplinkChanged { host, left } => both_paths(host, left).collect(),
         Cause::TunnelReturned { above, below } => {
-            let peers = outdated_peers(lanes, network, above, below, time)?;
+            let peers = outdated_peers(lanes, paths, network, above, below, time)?;
             let mut jobs = Vec::from_iter(peers.into_iter().map(|peer| (above, Job::Flush(peer))));
-            if !jobs.is_empty() {
-                jobs.extend(both_paths(lanes, targets(), network, below));
+            if !jobs.is_empty()
+                && let Some(left) = paths.uplink(network, below)?.before
+            {
+                jobs.extend(both_paths(below, left));
             }
             jobs
         }
         Cause::VmLeft(host) | Cause::VmLeftAgain(host) => {
-            let has_tunnel =
-                |peer: &HostId| lanes.view(network, *peer).and_then(|view| view.link(host)).is_some();
-            lanes.hosts().into_iter().filter(has_tunnel).map(|peer| (peer, Job::Flush(host))).collect()
+            // A host that does not answer gets its job when it returns.
+            let hosts =
+                state.networks().get(&network).into_iter().flat_map(|mesh| state.participants_of(mesh));
+            hosts.filter(|peer| peer.id != host).map(|peer| (peer.id, Job::Flush(host))).collect()
         }
         Cause::TemporaryVni(host, _) => {
             let tunnels = lanes.picture(host).into_iter().flat_map(|picture| picture.tunnels().of(network));
@@ -71,14 +81,14 @@ pub fn of<'a>(
         }
         Cause::Unreported { host, peer } => vec![(host, Job::Flush(peer))],
         Cause::NewPath | Cause::NewPathAgain => {
-            let hosts = behind_gateway(targets().members().state(), network).into_iter();
+            let hosts = behind_gateway(state, network).into_iter();
             hosts
                 .filter(|host| !may_be_frozen(lanes, network, *host))
                 .map(|host| (host, Job::Announce))
                 .collect()
         }
         Cause::IdleVms => {
-            let hosts = behind_gateway(targets().members().state(), network).into_iter();
+            let hosts = behind_gateway(state, network).into_iter();
             let exits = hosts.filter_map(|host| Some((host, exit(lanes, network, host)?)));
             let beacons = |(host, exit)| {
                 addresses(lanes, network, host).map(move |mac| (exit, Job::Beacon { host, mac: mac.clone() }))
@@ -89,33 +99,11 @@ pub fn of<'a>(
     })
 }
 
-/// The ports on which switches may wrongly expect the VMs below a host after its bond has switched. These are the
-/// old path up to where it meets the new one, and the uplinks of the whole new path: an election may already have
-/// changed where the two meet. The host itself can learn its VMs from their last broadcasts.
-fn both_paths(lanes: &Lanes, targets: &Targets<'_>, network: NetworkId, below: HostId) -> Assigned {
-    let uplink = lanes.picture(below).and_then(|picture| picture.tunnels().uplink(network));
-    let Some(ActiveUplink { peer: new, before: Some(old), .. }) = uplink else { return Vec::new() };
-    if !targets.uplinks(below, network).contains(&new) {
-        // The bond is about to switch again.
-        return Vec::new();
-    }
-    let sends_to = |host: &HostId| {
-        let (uplinks, view) = (targets.uplinks(*host, network), lanes.view(network, *host));
-        let in_use = uplinks.iter().find(|uplink| view.is_some_and(|view| view.sends_by(**uplink)));
-        in_use.or(uplinks.first()).copied()
-    };
-    // Each uplink has a lower rank, so these end.
-    let [old, new] = [old, new]
-        .map(|first| Vec::from_iter([below].into_iter().chain(std::iter::successors(Some(first), sends_to))));
-    let shared = old[1..].iter().position(|host| new[1..].contains(host)).unwrap_or_default();
-    let downlinks = old.windows(2).take(shared + 1).map(|hop| (hop[1], Job::Flush(hop[0])));
-    downlinks.chain(new.windows(2).map(|hop| (hop[0], Job::Flush(hop[1])))).collect()
-}
-
 /// The peers behind whose tunnels the upper of two hosts may still expect the VMs of the lower one. Their
 /// tunnel was down `since` then. `None` until it is up again and the lower host shows which uplink it uses.
 fn outdated_peers(
     lanes: &Lanes,
+    paths: &Paths,
     network: NetworkId,
     above: HostId,
     below: HostId,
@@ -130,13 +118,13 @@ fn outdated_peers(
     let Some((_, bond)) = lower.port_to(above).filter(|(_, port)| port.interfaces.len() > 1) else {
         return Some(Vec::new());
     };
-    let active = lower.picture.tunnels().uplink(network)?;
-    if !lower.lives(above) || !lower.lives(active.peer) {
+    let active = paths.uplink(network, below)?;
+    if !lower.lives(above) || !lower.lives(active.peer?) {
         return None;
     }
     Some(if active.since + timing::BFD_SKEW < since {
         Vec::new()
-    } else if active.peer != above {
+    } else if active.peer != Some(above) {
         vec![below]
     } else {
         lower.members(bond).filter(|peer| upper.link(*peer).is_some()).collect()

@@ -14,15 +14,17 @@
 
 mod changes;
 mod jobs;
+mod paths;
 mod triggers;
 
-use std::{cell::LazyCell, collections::BTreeMap};
+use std::collections::BTreeMap;
 
 use asterism_model::{HostId, NetworkId, NetworkState};
 
 use self::{
     changes::Progress,
     jobs::Job,
+    paths::Paths,
     triggers::{Cause, Due, Trigger},
 };
 use super::{
@@ -33,6 +35,7 @@ use crate::{Picture, Tick, diff::Difference, evidence::View, scope::Scope, timin
 
 #[derive(Default)]
 pub struct Flushes {
+    paths: Paths,
     triggers: BTreeMap<Trigger, Due>,
     jobs: BTreeMap<HostId, BTreeMap<NetworkId, Jobs>>,
     /// How many jobs were queued.
@@ -51,7 +54,8 @@ struct Queued {
 
 impl Flushes {
     pub fn observe(&mut self, state: &NetworkState, lanes: &mut Lanes, seen @ Seen { host, .. }: Seen<'_>) {
-        for (trigger, due) in triggers::events(state, seen) {
+        let left = self.paths.observe(state, seen);
+        for (trigger, due) in triggers::events(state, seen, left) {
             self.schedule(trigger, due);
         }
         if seen.picture.lags {
@@ -77,7 +81,8 @@ impl Flushes {
     }
 
     /// Forgets the hosts and networks that no longer exist.
-    pub fn follow_state(&mut self, state: &NetworkState) {
+    pub fn follow_state(&mut self, before: &NetworkState, state: &NetworkState) {
+        self.paths.follow_state(before, state);
         let (hosts, networks) = (state.hosts(), state.networks());
         self.triggers.retain(|Trigger { network, cause }, _| {
             networks.contains_key(network) && cause.host().is_none_or(|host| hosts.contains_key(&host))
@@ -90,10 +95,11 @@ impl Flushes {
 
     /// Makes jobs of the triggers that are due.
     pub fn step(&mut self, context: &Context, lanes: &mut Lanes, now: Tick) {
-        let targets = LazyCell::new(|| context.targets());
         let mut decided = Vec::new();
         self.triggers.retain(|&trigger, due| {
-            let Some(jobs) = jobs::of(lanes, || &*targets, trigger, *due, now) else { return true };
+            let Some(jobs) = jobs::of(&context.state, lanes, &self.paths, trigger, *due, now) else {
+                return true;
+            };
             decided.push((trigger, jobs));
             false
         });
@@ -101,7 +107,7 @@ impl Flushes {
             for (cause, due) in cause.next(now) {
                 self.schedule(Trigger { network, cause }, due);
             }
-            for (host, job) in jobs {
+            for (host, job) in jobs.into_iter().filter(|(host, _)| context.state.hosts().contains_key(host)) {
                 self.count += 1;
                 let queue = self.jobs.entry(host).or_default().entry(network).or_default();
                 let place =

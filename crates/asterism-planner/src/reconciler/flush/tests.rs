@@ -101,6 +101,18 @@ fn a_flapping_tunnel_causes_few_flushes_and_each_vm_gets_its_beacon() {
 }
 
 #[test]
+fn vms_get_their_beacons_when_their_host_answers_again() {
+    let mut world = world_with_gateway();
+    set_vms(&mut world, 2);
+    world.elect();
+    run(&mut world, 500);
+    world.set_reachable(LEAF, false);
+    world.settle();
+    world.set_reachable(LEAF, true);
+    assert_eq!(announced_vms(&run(&mut world, 3000)), 2);
+}
+
+#[test]
 fn a_vm_that_has_left_gets_no_beacon() {
     let mut world = world_with_gateway();
     world.elect();

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use asterism_model::{BfdState, HostId, NetworkId, NetworkState, Topology, Vni};
 
+use super::paths::Uplink;
 use crate::{
     Picture, Tick,
     evidence::View,
@@ -18,10 +19,10 @@ const MOST_DOUBLINGS: u8 = 7;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Cause {
-    /// The host's bond has taken another uplink; the old and the new path are flushed. The bond announces its
-    /// VMs in one burst, of which some frames may be lost. And if the old path still works, switches learn it
-    /// again from the packets that they count late.
-    BondSwitched(HostId),
+    /// The host has taken another uplink; the old and the new [path](super::paths) are flushed. Only a bond
+    /// announces its VMs, in one burst, of which some frames may be lost. And if the old path still works,
+    /// switches learn it again from the packets that they count late.
+    UplinkChanged { host: HostId, left: Uplink },
     /// The tunnel was down, so the host above may have missed an announcement from below. It flushes the port
     /// that no longer leads there. A restarted switch knows no VM, and announces nothing.
     TunnelReturned { above: HostId, below: HostId },
@@ -69,7 +70,7 @@ impl Cause {
     /// `None` if it concerns the whole network.
     pub fn host(self) -> Option<HostId> {
         match self {
-            Self::BondSwitched(host)
+            Self::UplinkChanged { host, .. }
             | Self::TunnelReturned { above: host, .. }
             | Self::VmLeft(host)
             | Self::VmLeftAgain(host)
@@ -87,7 +88,7 @@ impl Cause {
 
     /// Whether its delay starts again when it recurs. Frequent changes can't postpone the others.
     pub fn restarts(self) -> bool {
-        matches!(self, Self::BondSwitched(_) | Self::VmLeftAgain(_) | Self::NewPathAgain)
+        matches!(self, Self::UplinkChanged { .. } | Self::VmLeftAgain(_) | Self::NewPathAgain)
     }
 
     /// What follows when its jobs are queued.
@@ -101,7 +102,7 @@ impl Cause {
             ],
             Self::NewPathAgain => vec![(Self::IdleVms, after(timing::RELEARNING))],
             Self::TemporaryVni(..) | Self::Unreported { .. } => vec![(self, Due::Done)],
-            Self::BondSwitched(_)
+            Self::UplinkChanged { .. }
             | Self::TunnelReturned { .. }
             | Self::VmLeftAgain(_)
             | Self::IdleVms
@@ -111,7 +112,7 @@ impl Cause {
 
     pub fn wait(self, until: Option<Tick>) -> Wait {
         let what = match self {
-            Self::BondSwitched(_) => "a flush of MAC addresses, since a bond has switched",
+            Self::UplinkChanged { .. } => "a flush of MAC addresses, since an uplink has changed",
             Self::TunnelReturned { .. } => "a flush of MAC addresses, since a tunnel was down",
             Self::VmLeft(_) | Self::VmLeftAgain(_) => "a flush of MAC addresses, since a VM has moved",
             Self::TemporaryVni(..) => "a flush of MAC addresses, since the network's shape has changed",
@@ -124,7 +125,11 @@ impl Cause {
 }
 
 /// The causes in the difference between two pictures.
-pub fn events(state: &NetworkState, seen @ Seen { host, picture, now, .. }: Seen<'_>) -> Vec<(Trigger, Due)> {
+pub fn events(
+    state: &NetworkState,
+    seen @ Seen { host, picture, now, .. }: Seen<'_>,
+    left_uplinks: Vec<(NetworkId, Uplink)>,
+) -> Vec<(Trigger, Due)> {
     let mut found = Vec::new();
     let mut add = |network, cause, due| found.push((Trigger { network, cause }, due));
     for network in with_gateway(state, picture) {
@@ -133,11 +138,14 @@ pub fn events(state: &NetworkState, seen @ Seen { host, picture, now, .. }: Seen
             seen.before.map_or(Some(timing::RELEARNING), |before| new_path(view(before), view(picture)))
         {
             add(network, Cause::NewPath, Due::At(now + delay));
+        } else if seen.is_new_session {
+            // The VMs at and below a host get no beacons while it does not answer.
+            add(network, Cause::IdleVms, Due::At(now + timing::SECOND_FLUSH));
         }
     }
     let Some(before) = seen.before else { return found };
-    for network in picture.tunnels().switched_since(before.tunnels()) {
-        add(network, Cause::BondSwitched(host), Due::At(now + timing::RELEARNING));
+    for (network, left) in left_uplinks {
+        add(network, Cause::UplinkChanged { host, left }, Due::At(now + timing::RELEARNING));
     }
     for [down, _] in seen.changed.iter().filter(|[before, _]| before.is_down()) {
         let due = Due::WhenReported { down_since: down.since };

@@ -62,8 +62,7 @@ proptest! {
         mut after in observed(wanted()),
     ) {
         after.share(&before);
-        let (state, suspects) = (&state(SCRIPT), Default::default());
-        let arrival = Arrival { state, is_new_session: false, suspects, now: Tick(1) };
+        let arrival = Arrival { is_new_session: false, suspects: Default::default(), now: Tick(1) };
         let read = Picture::after(Some(&before.into()), Arc::new(after.clone()), &arrival);
         let rebuilt = Picture::from(after);
         prop_assert_eq!(read.layouts(), rebuilt.layouts());

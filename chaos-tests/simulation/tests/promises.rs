@@ -14,6 +14,14 @@ fn assert_kept(report: &Report) {
     );
 }
 
+/// These runs failed with few VMs. More would keep bridges and hosts that they remove.
+fn assert_kept_with_few_vms(seed: u64, plan: Vec<Fault>) {
+    let mut world = World::new(seed, &Options::default(), plan);
+    world.has_many_vms = false;
+    world.run();
+    assert_eq!(world.violation(), None, "seed {seed}");
+}
+
 #[test]
 fn these_seeds_keep_every_promise_and_every_fault_happens() {
     let mut tally = Tally::default();
@@ -24,9 +32,18 @@ fn these_seeds_keep_every_promise_and_every_fault_happens() {
     }
     let happened: BTreeSet<FaultKind> = tally.faults.keys().copied().collect();
     assert_eq!(happened, FaultKind::ALL.iter().copied().collect());
-    for done in
-        ["transactions applied", "orders carried out late", "answers lost", "elections", "calls of pools"]
-    {
+    for done in [
+        "transactions applied",
+        "orders carried out late",
+        "answers lost",
+        "elections",
+        "calls of pools",
+        "VMs migrated",
+        "announcements of bonds",
+        "unicast probes between the faults",
+        "unicast probes after the faults",
+        "unicast probes from VLANs",
+    ] {
         assert!(tally.counts.get(done).is_some_and(|count| *count > 0), "no {done}: {:?}", tally.counts);
     }
 }
@@ -80,30 +97,32 @@ fn plans_that_failed_once_keep_every_promise() {
         (1798250192996447, vec![fault(6_943_828, 17_338, FaultKind::PowerOff, 1918, 36932)]),
     ];
     for (seed, plan) in plans {
-        let mut world = World::new(seed, &Options::default(), plan);
-        world.run();
-        assert_eq!(world.violation(), None, "seed {seed}");
+        assert_kept_with_few_vms(seed, plan);
     }
 }
 
 #[test]
 fn a_tunnel_that_is_ordered_while_its_bond_is_undone_leaves_no_orphan() {
-    assert_kept(&run(1798419126617808, &Options::default()));
+    let seed = 1798419126617808;
+    assert_kept_with_few_vms(seed, plan_of(seed, &Options::default()));
 }
 
 #[test]
 fn bfd_intervals_follow_a_standby_whose_tunnels_stay() {
-    assert_kept(&run(1798432776379800, &Options::default()));
+    let seed = 1798432776379800;
+    assert_kept_with_few_vms(seed, plan_of(seed, &Options::default()));
 }
 
 #[test]
 fn a_suspicion_ends_by_time_if_the_network_of_its_sentinel_is_deleted() {
-    assert_kept(&run(2812015933, &Options::default()));
+    let seed = 2812015933;
+    assert_kept_with_few_vms(seed, plan_of(seed, &Options::default()));
 }
 
 #[test]
 fn a_host_that_is_restored_while_its_removal_commits_may_keep_a_bridge() {
-    assert_kept(&run(2813062862, &Options::default()));
+    let seed = 2813062862;
+    assert_kept_with_few_vms(seed, plan_of(seed, &Options::default()));
 }
 
 #[test]

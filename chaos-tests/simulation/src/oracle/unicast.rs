@@ -13,7 +13,7 @@ use asterism_model::{NetworkId, StoredFence};
 
 use crate::sim::{
     Time,
-    ethernet::{Frame, Interface, LOCAL, Mac, Segment, Switch},
+    ethernet::{Arrivals, Frame, Interface, LOCAL, Mac, Segment, Switch},
     leader_state::LeaderState,
     world::{SimEvent, World},
 };
@@ -38,6 +38,16 @@ struct Repair {
     rests_since: Time,
     /// Whether the leader may have missed a change.
     is_unseen: bool,
+}
+
+#[derive(Clone, Copy)]
+enum Excuse {
+    /// A flush needs a leader that saw the change.
+    Unseen,
+    /// Stars rely on the hypervisor's announcement.
+    Migration,
+    /// The site's switch can only be corrected by an announcement.
+    Forgotten,
 }
 
 impl Unicast {
@@ -66,7 +76,7 @@ impl World {
         let is_unseen = machines.into_iter().any(|machine| self.is_out_of_reach(Switch::Host(machine)));
         self.oracles.unicast.disturb(network, self.now, is_unseen);
         if !self.is_mesh(network) {
-            self.excuse(network, mac, "addresses excused: a migration in stars");
+            self.excuse(network, mac, Excuse::Migration);
         }
     }
 
@@ -82,34 +92,24 @@ impl World {
             }
         }
         for (network, mut repair) in std::mem::take(&mut self.oracles.unicast.repairs) {
-            let Some(segment) = self.segments.get(&network) else { continue };
-            let macs = Vec::from_iter(segment.vms.keys().copied());
-            let is_unsettled = |switch| match switch {
-                Switch::Host(_) => self.is_out_of_reach(switch),
-                Switch::Site(_) => !self.has_gateway(network),
-            };
-            if switches(segment).into_iter().any(is_unsettled)
-                || self.fabric.ends.values().any(|end| end.network == network && end.coming != end.reported)
-            {
+            if self.is_unsettled(network) {
                 repair.rests_since = now + PROBED_EACH;
             }
-            let rest = now.since(repair.rests_since);
-            // Networks with a gateway are repaired whatever the leader has seen.
-            let limit = if self.has_gateway(network) {
-                GATEWAY_REPAIR + macs.iter().map(|_| BEACON).sum()
-            } else {
-                if rest >= PROBED_EACH && std::mem::take(&mut repair.is_unseen) {
-                    macs.iter().for_each(|mac| {
-                        self.excuse(network, *mac, "addresses excused: no leader saw the change")
-                    });
-                }
-                REPAIR
-            };
+            let (rest, has_gateway) = (now.since(repair.rests_since), self.has_gateway(network));
+            let macs = Vec::from_iter(self.segments[&network].vms.keys().copied());
+            // A network with a gateway is repaired whatever the leader has seen.
+            if !has_gateway && rest >= PROBED_EACH && std::mem::take(&mut repair.is_unseen) {
+                macs.iter().for_each(|mac| self.excuse(network, *mac, Excuse::Unseen));
+            }
+            let limit = if has_gateway { GATEWAY_REPAIR + macs.iter().map(|_| BEACON).sum() } else { REPAIR };
             if rest < limit {
                 self.oracles.unicast.repairs.insert(network, repair);
                 continue;
             }
             for mac in macs {
+                if !can_be_announced(&self.segments[&network], mac) {
+                    self.excuse(network, mac, Excuse::Forgotten);
+                }
                 let verdict = self.probe(network, mac);
                 self.judge("unicast", verdict);
                 // Only a learned address can become wrong, so most VMs answer.
@@ -122,54 +122,45 @@ impl World {
 
     fn probe(&mut self, network: NetworkId, mac: Mac) -> Result<(), String> {
         let segment = &self.segments[&network];
-        let vm = segment.vms[&mac];
-        let home = Switch::Host(vm.machine);
-        let connected = segment.send_from(home, Frame::Flooded);
-        // A standby that uses its patch sends no beacon.
-        let gets_beacon = vm.is_in_inventory
-            && !segment.interfaces.iter().any(|end| {
-                end.is_bonded
-                    && end
-                        .peer
-                        .is_some_and(|peer| matches!(peer.0, Switch::Site(_)) && connected.contains(&peer))
-            });
-        if !gets_beacon && segment.port_of(home, mac).is_none() {
-            self.excuse_at(network, mac, "addresses excused: nothing can announce the VM", |switch| {
-                matches!(switch, Switch::Site(_))
-            });
-        }
-        let segment = &self.segments[&network];
-        for (from, _) in connected.into_iter().filter(|(switch, _)| *switch != home) {
+        let home = Switch::Host(segment.vms[&mac].machine);
+        let delivers = segment.port_of(home, mac).is_none_or(|port| port == LOCAL);
+        for (from, _) in right_ports(segment, mac).into_iter().filter(|(switch, _)| *switch != home) {
             self.tally.count(match from {
                 Switch::Site(_) => "unicast probes from VLANs",
                 Switch::Host(_) if self.healing.is_some() => "unicast probes after the faults",
                 Switch::Host(_) => "unicast probes between the faults",
             });
             let way = segment.send_from(from, Frame::UnicastTo(mac));
-            let is_delivered = segment.port_of(home, mac).is_none_or(|port| port == LOCAL);
-            if !is_delivered || way.iter().all(|(switch, _)| *switch != home) {
-                let wrong = Vec::from_iter(
-                    wrong_switches(segment, mac).into_iter().map(|switch| self.switch_name(switch)),
-                );
-                let (from, home, wrong) = (self.switch_name(from), self.switch_name(home), wrong.join(", "));
-                return Err(format!(
-                    "{from} does not reach vm{mac} of {network} on {home}: wrong port on {wrong}"
-                ));
+            if !delivers || way.iter().all(|(switch, _)| *switch != home) {
+                let name = |switch| self.switch_name(switch);
+                let wrong = Vec::from_iter(wrong_switches(segment, mac).into_iter().map(name)).join(", ");
+                return Err(format!("{} does not reach vm{mac} of {network}: wrong on {wrong}", name(from)));
             }
         }
         Ok(())
     }
 
-    fn excuse(&mut self, network: NetworkId, mac: Mac, why: &'static str) {
-        self.excuse_at(network, mac, why, |_| true);
+    fn excuse(&mut self, network: NetworkId, mac: Mac, excuse: Excuse) {
+        let segment = self.segments.entry(network).or_default();
+        for switch in wrong_switches(segment, mac) {
+            self.tally.count(match (excuse, switch) {
+                (Excuse::Unseen, _) => "addresses excused: no leader saw the change",
+                (Excuse::Migration, _) => "addresses excused: a migration in stars",
+                (Excuse::Forgotten, Switch::Site(_)) => "addresses excused: nothing can announce the VM",
+                (Excuse::Forgotten, Switch::Host(_)) => continue,
+            });
+            segment.learned.remove(&(switch, mac));
+        }
     }
 
-    fn excuse_at(&mut self, network: NetworkId, mac: Mac, why: &'static str, applies: fn(Switch) -> bool) {
-        let segment = self.segments.entry(network).or_default();
-        for switch in wrong_switches(segment, mac).into_iter().filter(|switch| applies(*switch)) {
-            segment.learned.remove(&(switch, mac));
-            self.tally.count(why);
-        }
+    /// Whether BFD is about to show a change, the leader can't repair, or a gateway is being removed.
+    fn is_unsettled(&self, network: NetworkId) -> bool {
+        let switches = BTreeSet::from_iter(self.segments[&network].interfaces.iter().map(|end| end.switch));
+        self.fabric.ends.values().any(|end| end.network == network && end.coming != end.reported)
+            || switches.into_iter().any(|switch| match switch {
+                Switch::Host(_) => self.is_out_of_reach(switch),
+                Switch::Site(_) => !self.has_gateway(network),
+            })
     }
 
     /// Whether a host forwards frames, while no leader can read and write its rows without delay.
@@ -188,13 +179,21 @@ impl World {
     }
 }
 
-fn switches(segment: &Segment) -> BTreeSet<Switch> {
-    segment.interfaces.iter().map(|end| end.switch).collect()
+/// Whether the VM's switch knows it, or it gets a beacon. A standby that uses its patch sends none.
+fn can_be_announced(segment: &Segment, mac: Mac) -> bool {
+    let (vm, right) = (segment.vms[&mac], right_ports(segment, mac));
+    let mut peers_of_bonds = segment.interfaces.iter().filter(|end| end.is_bonded).filter_map(|end| end.peer);
+    let uses_standby = peers_of_bonds.any(|peer| matches!(peer.0, Switch::Site(_)) && right.contains(&peer));
+    segment.port_of(Switch::Host(vm.machine), mac).is_some() || vm.is_in_inventory && !uses_standby
+}
+
+fn right_ports(segment: &Segment, mac: Mac) -> Arrivals {
+    segment.send_from(Switch::Host(segment.vms[&mac].machine), Frame::Flooded)
 }
 
 /// The switches that expect a VM at a port where its frames would not arrive.
 fn wrong_switches(segment: &Segment, mac: Mac) -> Vec<Switch> {
-    let right = segment.send_from(Switch::Host(segment.vms[&mac].machine), Frame::Flooded);
+    let right = right_ports(segment, mac);
     let entries = segment.learned.iter().filter(|((_, known), _)| *known == mac);
     let expected = entries.map(|((switch, _), entry)| (*switch, entry.port));
     expected.filter(|arrival| !right.contains(arrival)).map(|(switch, _)| switch).collect()

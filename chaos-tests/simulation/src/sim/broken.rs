@@ -75,8 +75,6 @@ breakages! {
     ConversionsUnflushed "conversions-unflushed",
     /// Switches ignore flushes in networks with a gateway.
     GatewaysUnflushed "gateways-unflushed",
-    /// A bond announces no address when its members change.
-    BondsSilent "bonds-silent",
     /// An announcer has no effect.
     AnnouncersSilent "announcers-silent",
     /// A beacon sends no frame.

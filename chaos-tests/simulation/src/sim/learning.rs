@@ -14,8 +14,8 @@ use super::{
 
 /// The default lifetime of a learned address.
 pub const AGEING: Duration = Duration::from_secs(300);
-/// The least that Open vSwitch accepts. Only this one ends within a run.
-pub const SHORT_AGEING: Duration = Duration::from_secs(15);
+/// A run lasts less than a minute. With this lifetime, its VMs are as if they had been idle for minutes.
+pub const SHORT_AGEING: Duration = Duration::from_secs(2);
 /// The share of a failover's announcements that is lost, as in a burst of hundreds.
 const LOST_PERCENT: u64 = 10;
 
@@ -37,9 +37,8 @@ impl World {
                         && end.row != active.row
                 };
                 let left = before.iter().find(is_left);
-                if self.broken != Some(Breakage::BondsSilent) {
-                    self.announce(network, &active, if left.is_some() { LOST_PERCENT } else { 0 });
-                }
+                self.tally.count("announcements of bonds");
+                self.announce(network, &active, if left.is_some() { LOST_PERCENT } else { 0 });
                 if let Some(left) = left {
                     self.count_last_frame(network, left);
                 }

@@ -136,7 +136,7 @@ impl World {
         let replicas = options.replicas.unwrap_or_else(|| if rng.chance(80) { 3 } else { 5 });
         let pools = options.pools.unwrap_or_else(|| rng.choose(&[(3, 1), (5, 2), (3, 3)]));
         let mut frames = Rng::of(seed, "frames");
-        let (ageing, has_many_vms) = (frames.choose(&[(4, AGEING), (1, SHORT_AGEING)]), frames.chance(75));
+        let (ageing, has_many_vms) = (frames.choose(&[(3, AGEING), (1, SHORT_AGEING)]), frames.chance(75));
         let mut world = Self {
             now: Time(0),
             queue: Queue::default(),

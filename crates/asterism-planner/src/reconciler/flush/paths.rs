@@ -1,8 +1,8 @@
-//! When a host takes another uplink, switches still expect the VMs at and below it on the old path. This follows
-//! the uplinks that hosts really use, and finds the ports of both paths.
+//! When a host takes another uplink, switches still expect the VMs at and below it on the old path. This
+//! follows the uplinks that hosts really use, and finds the ports of both paths.
 //!
-//! Each change counts, whether a bond or the leader made it. So changes that overlap need no rule of their own:
-//! the part of an old path that has moved meanwhile is flushed for the host that moved it.
+//! Each change counts, whether a bond or the leader made it. So changes that overlap need no rule of their
+//! own: the part of an old path that has moved meanwhile is flushed for the host that moved it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -72,9 +72,9 @@ impl Paths {
         self.0.get(&network)?.get(&host).copied()
     }
 
-    /// The ports that are outdated after a host has left an uplink, each as its host and its peer. These are the
-    /// downlinks of the old path until it meets the new one, and the uplinks of the whole new path. The host
-    /// itself can learn its VMs there, from their last broadcasts.
+    /// The ports that are outdated after a host has left an uplink, each as its host and its peer. These are
+    /// the downlinks of the old path until it meets the new one, and the uplinks of the whole new path. The
+    /// host itself can learn its VMs there, from their last broadcasts.
     pub fn outdated_ports(&self, network: NetworkId, host: HostId, left: Uplink) -> Vec<(HostId, HostId)> {
         let Some(last) = self.uplink(network, host) else { return Vec::new() };
         let new = self.hops(network, host, last.peer);

@@ -180,9 +180,8 @@ pub fn conditions(state: &NetworkState, Seen { host, picture, now, .. }: Seen<'_
 }
 
 fn with_gateway(state: &NetworkState, picture: &Picture) -> impl Iterator<Item = NetworkId> {
-    let has_bridge = |id: &NetworkId| picture.bridges.values().any(|bridge| bridge.network == Some(*id));
-    let networks = state.networks().values().filter(|network| network.gateway.is_some());
-    networks.map(|network| network.id).filter(has_bridge)
+    let has_gateway = |id: &NetworkId| state.networks().get(id).is_some_and(|known| known.gateway.is_some());
+    picture.bridges.values().filter_map(|bridge| bridge.network).filter(has_gateway)
 }
 
 /// The delay of an announcement, if a bond has switched, the way into the VLAN has changed, or a tunnel has come

@@ -103,8 +103,8 @@ impl ProbeReport {
     }
 
     /// # Errors
-    /// [`LabError::Loss`] if a pair lost probes for `limit` or longer, or [`LabError::Busy`] if the control pair
-    /// lost probes too. A limit of zero allows no loss.
+    /// [`LabError::Loss`] if a pair lost probes for `limit` or longer, or [`LabError::Busy`] if the control
+    /// pair lost probes too. A limit of zero allows no loss.
     ///
     /// # Panics
     /// When no probe was sent, since the check would prove nothing.

@@ -164,8 +164,8 @@ impl Before {
         self.assert_fences_kept(lab)
     }
 
-    /// Asserts that only fences were written, and that no fence decreased. Writes that leave the configuration
-    /// as it was are a [`LabError::Loss`]: the leader must flush ports after lost BFD packets.
+    /// Asserts that only fences were written, and that no fence decreased. Writes that leave the
+    /// configuration as it was are a [`LabError::Loss`]: the leader must flush ports after lost BFD packets.
     pub(crate) fn assert_untouched(&self, lab: &Lab) -> Result<()> {
         let (diffs, writes) = (lab.rows_changed_since(&self.rows)?, lab.writes_since(&self.journals)?);
         assert!(diffs.iter().all(RowDiff::only_flushes), "{diffs:?}");
@@ -176,7 +176,8 @@ impl Before {
         Err(LabError::Loss { what: format!("unexpected writes: {writes:?} {diffs:?}") })
     }
 
-    /// Both [`Self::assert_untouched`] and [`assert_nothing_lost`]. Neither's excuse hides the other's failure.
+    /// Both [`Self::assert_untouched`] and [`assert_nothing_lost`]. Neither's excuse hides the other's
+    /// failure.
     pub(crate) fn assert_undisturbed(&self, lab: &Lab, probe: &Probe, since: Mark) -> Result<()> {
         let rows = probe.excuse_if_busy(since, self.assert_untouched(lab));
         rows.and(assert_nothing_lost(probe, since))

@@ -49,7 +49,8 @@ impl Evidence {
         self.view(network, host).is_some_and(View::is_closed)
     }
 
-    /// Whether a host answers, and has no tunnel of the network with another key. A duplicate host has no rows.
+    /// Whether a host answers, and has no tunnel of the network with another key. A duplicate host has no
+    /// rows.
     pub fn uses_only(&self, network: NetworkId, host: HostId, keys: &[Vni]) -> bool {
         self.answers(host)
             && self.view(network, host).is_none_or(|view| !view.picture.lags && view.has_only(keys))
@@ -96,8 +97,8 @@ pub struct HostEvidence {
     /// Whether its pool reports it as down: shut down, or dead for ten minutes. A host that the pool calls
     /// live may be dead.
     pub is_down_in_pool: bool,
-    /// How often it lost its roles although it answered, for example for lack of CPU time. An election does not
-    /// help such a host, and interrupts others.
+    /// How often it lost its roles although it answered, for example for lack of CPU time. An election does
+    /// not help such a host, and interrupts others.
     pub flaps: FlapDamping,
     /// Why the host was judged dead, if it has shown no sign of life since. The election that follows removes
     /// the tunnels whose state proved the death, and an OVSDB session outlives its host by seconds.
@@ -150,8 +151,8 @@ pub enum SessionEvidence {
     Up {
         since: Tick,
     },
-    /// There has been none since this leadership began or the host was added. The host may not have been tried
-    /// yet.
+    /// There has been none since this leadership began or the host was added. The host may not have been
+    /// tried yet.
     Awaited {
         since: Tick,
         why: String,

@@ -1,8 +1,9 @@
-//! The table of one host's tunnels: what its switch has reported, what the leader assumes, why, and since when.
+//! The table of one host's tunnels: what its switch has reported, what the leader assumes, why, and since
+//! when.
 //!
-//! A report can be missing or late, and decisions must then not follow it. So they read the state of a tunnel,
-//! and the member that a bond uses, from this table and never from the rows. [`Basis`] lists the cases in which
-//! the two differ.
+//! A report can be missing or late, and decisions must then not follow it. So they read the state of a
+//! tunnel, and the member that a bond uses, from this table and never from the rows. [`Basis`] lists the
+//! cases in which the two differ.
 
 use std::collections::BTreeMap;
 
@@ -49,8 +50,9 @@ pub struct Assumption {
 /// Why the leader does not follow a report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Basis {
-    /// The switch reports no tunnel at all, and each keeps its last state. A restarted `ovsdb-server` has none
-    /// until the switch has reconnected (schema: `ephemeral`). If a tunnel fails meanwhile, its other end tells.
+    /// The switch reports no tunnel at all, and each keeps its last state. A restarted `ovsdb-server` has
+    /// none until the switch has reconnected (schema: `ephemeral`). If a tunnel fails meanwhile, its other
+    /// end tells.
     LastState,
     /// The tunnel's BFD is slow. It counts as down, since its sentinel in this network is.
     FailedSentinel(NetworkId),
@@ -204,8 +206,8 @@ impl TunnelTable {
         pairs.filter(|[before, after]| before.state != after.state).collect()
     }
 
-    /// The summary for each peer, which elections and outages read. It continues the previous summary, since a
-    /// path outlives single tunnels. `None`: this is the leader's first picture of the host.
+    /// The summary for each peer, which elections and outages read. It continues the previous summary, since
+    /// a path outlives single tunnels. `None`: this is the leader's first picture of the host.
     pub fn paths(&self, before: Option<&BTreeMap<HostId, Path>>, now: Tick) -> BTreeMap<HostId, Path> {
         let mut best: BTreeMap<HostId, BfdState> = BTreeMap::new();
         for &TunnelEvidence { peer, state, .. } in &self.tunnels {

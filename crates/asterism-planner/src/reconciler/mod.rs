@@ -168,7 +168,8 @@ impl Reconciler {
         self.timed_waits().chain(steering).chain(self.flushes.waiting_jobs()).collect()
     }
 
-    /// The waits that are read after each event. Steering may have one for each bond, and keeps its own deadline.
+    /// The waits that are read after each event. Steering may have one for each bond, and keeps its own
+    /// deadline.
     fn timed_waits(&self) -> impl Iterator<Item = Wait> {
         let Self { context, lanes, duplicates, pools, ipsec, outbox, .. } = self;
         let is_proposed = |host| outbox.proposals.has_report(Report::End(host));

@@ -74,8 +74,8 @@ pub const OVERLOAD_RETRY: Duration = secs(3600);
 
 // IPsec.
 
-/// How long an encrypted connection may be down before its carriers are re-created. Each attempt doubles this,
-/// since it may interrupt other tunnels of both hosts, and is useless if a daemon is dead.
+/// How long an encrypted connection may be down before its carriers are re-created. Each attempt doubles
+/// this, since it may interrupt other tunnels of both hosts, and is useless if a daemon is dead.
 pub const IPSEC_TIMEOUT: Duration = secs(90);
 pub const IPSEC_LONGEST_TIMEOUT: Duration = secs(3600);
 /// How long the carriers are removed; each attempt doubles this. A host's monitor looks for changes only

@@ -28,7 +28,8 @@ impl OpenBonds {
         self.0.remove(&host);
     }
 
-    /// Changes a host's target for the open bonds at and below it. Adds the peers that cause a change to `steered`.
+    /// Changes a host's target for the open bonds at and below it. Adds the peers that cause a change to
+    /// `steered`.
     pub fn protect(
         &mut self,
         lanes: &mut Lanes,

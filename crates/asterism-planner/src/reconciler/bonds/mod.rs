@@ -1,6 +1,7 @@
 //! Why a bond moves, and how.
 //!
-//! A bond leaves a member whose BFD fails, takes any other, and stays there. It needs the leader for the rest:
+//! A bond leaves a member whose BFD fails, takes any other, and stays there. It needs the leader for the
+//! rest:
 //!
 //! | reason | decided by | [`Order`]s |
 //! |---|---|---|

@@ -20,8 +20,9 @@ const LONGEST_PATH: usize = 5;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Job {
     StopBeacon,
-    /// Flushes all our ports, and announces the other addresses on the uplink: the host's own VMs. Without the
-    /// flush it would announce outdated ones too, and a former gateway's `balance-slb` bond would drop frames.
+    /// Flushes all our ports, and announces the other addresses on the uplink: the host's own VMs. Without
+    /// the flush it would announce outdated ones too, and a former gateway's `balance-slb` bond would drop
+    /// frames.
     Announce,
     /// The root announces a VM of this host.
     Beacon {

@@ -26,16 +26,18 @@ pub enum Cause {
     /// The tunnel was down, so the host above may have missed an announcement from below. It flushes the port
     /// that no longer leads there. A restarted switch knows no VM, and announces nothing.
     TunnelReturned { above: HostId, below: HostId },
-    /// A VM has left this host of a mesh, which forwards nothing. All others flush their port to it, since the
-    /// hypervisor's announcement may be missing. If the host has failed, any VM that starts may be from there.
+    /// A VM has left this host of a mesh, which forwards nothing. All others flush their port to it, since
+    /// the hypervisor's announcement may be missing. If the host has failed, any VM that starts may be from
+    /// there.
     VmLeft(HostId),
     /// Switches learn the old host again when they count the VM's last packets.
     VmLeftAgain(HostId),
-    /// A dead host delays the end of a conversion, so this host flushes all tunnels. It may have learned an old
-    /// path from the packets of the change. Normally the return to the network's VNI corrects that.
+    /// A dead host delays the end of a conversion, so this host flushes all tunnels. It may have learned an
+    /// old path from the packets of the change. Normally the return to the network's VNI corrects that.
     TemporaryVni(HostId, Vni),
-    /// The tunnel has moved to another port and kept its BFD session, and a busy switch did not write the state
-    /// into the new row. Planned moves would wait for ever. Any change makes it report, and a flush is harmless.
+    /// The tunnel has moved to another port and kept its BFD session, and a busy switch did not write the
+    /// state into the new row. Planned moves would wait for ever. Any change makes it report, and a flush is
+    /// harmless.
     Unreported { host: HostId, peer: HostId },
     /// A path in a network with a gateway has changed, or the leader is new. The site's switches can't be
     /// flushed, so all hosts announce their VMs.
@@ -157,7 +159,8 @@ pub fn events(
     found
 }
 
-/// The causes in one picture whose rows the switch has applied. They count only if they last until they are due.
+/// The causes in one picture whose rows the switch has applied. They count only if they last until they are
+/// due.
 pub fn conditions(state: &NetworkState, Seen { host, picture, now, .. }: Seen<'_>) -> BTreeMap<Trigger, Due> {
     let mut found = BTreeMap::new();
     let mut add = |network, cause, delay| found.insert(Trigger { network, cause }, Due::At(now + delay));
@@ -184,8 +187,8 @@ fn with_gateway(state: &NetworkState, picture: &Picture) -> impl Iterator<Item =
     picture.bridges.values().filter_map(|bridge| bridge.network).filter(has_gateway)
 }
 
-/// The delay of an announcement, if a bond has switched, the way into the VLAN has changed, or a tunnel has come
-/// up. Only the last is damped, since each announcement flushes the whole network.
+/// The delay of an announcement, if a bond has switched, the way into the VLAN has changed, or a tunnel has
+/// come up. Only the last is damped, since each announcement flushes the whole network.
 fn new_path<'a>(before: View<'a>, after: View<'a>) -> Option<Duration> {
     let [then, now] = [before, after].map(|view| {
         let port = view.picture.vlan_ports.get(&view.network);

@@ -1,7 +1,7 @@
 //! Finds two hosts of the state that are one Open vSwitch, and blocks one of them.
 //!
-//! Each of their lanes would undo the other's writes. No value in the database can tell, since a clone has the
-//! same ones. But a lane then sees a fence that this leader sent to the other host.
+//! Each of their lanes would undo the other's writes. No value in the database can tell, since a clone has
+//! the same ones. But a lane then sees a fence that this leader sent to the other host.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +10,8 @@ use asterism_model::{HostId, NetworkState, ObservedHost};
 use super::lanes::Lanes;
 use crate::{Picture, reconciler::base::Context};
 
-/// How often a host that shows the rows of another is claimed again, so that the other one can show its fence.
-/// The first claim may have the same fence as the other host's.
+/// How often a host that shows the rows of another is claimed again, so that the other one can show its
+/// fence. The first claim may have the same fence as the other host's.
 const CLAIMS: u8 = 2;
 
 #[derive(Default)]
@@ -71,7 +71,8 @@ impl Duplicates {
     }
 }
 
-/// The host and the one whose fence it shows. First comes the one that the tunnels belong to, or else the older.
+/// The host and the one whose fence it shows. First comes the one that the tunnels belong to, or else the
+/// older.
 fn with_one_fence(
     context: &Context,
     lanes: &Lanes,

@@ -1,7 +1,7 @@
 //! Finds the slow tunnels between two hosts whose sentinel has failed ([`crate::budget`]).
 //!
-//! Their own BFD would notice the failure late. The table of tunnels lists these *suspects* as down, until the
-//! sentinel is up again or their own BFD has had time to decide.
+//! Their own BFD would notice the failure late. The table of tunnels lists these *suspects* as down, until
+//! the sentinel is up again or their own BFD has had time to decide.
 
 use asterism_model::{
     BfdState, HostId, NetworkId, ObservedBridge, ObservedHost, ObservedInterface,

@@ -84,7 +84,7 @@ impl Reader {
             }
         };
         let candidates = pool.candidates.iter().enumerate();
-        because.extend(candidates.map(|(turn, candidate)| place.describe(pool, candidate, turn)));
+        because.extend(candidates.map(|(position, candidate)| place.describe(pool, candidate, position)));
         finding("star_center", text, because)
     }
 
@@ -131,7 +131,7 @@ struct Place<'a> {
 }
 
 impl Place<'_> {
-    fn describe(&self, pool: &PoolExplanation<'_>, candidate: &Candidate, turn: usize) -> v1::Finding {
+    fn describe(&self, pool: &PoolExplanation<'_>, candidate: &Candidate, position: usize) -> v1::Finding {
         let host = candidate.host;
         let mut words = vec![candidate.standing.clone()];
         words.extend(candidate.rank.map(|rank| rank.to_string()));
@@ -141,7 +141,7 @@ impl Place<'_> {
         }
         let is_head = |star: &Star| star.center.holder == host || star.standby == Some(host);
         if candidate.may_be_elected && !pool.star.is_some_and(is_head) {
-            words.push(format!("candidate number {}", turn + 1));
+            words.push(format!("candidate number {}", position + 1));
         }
         if candidate.lacks_bonds {
             words.push("one uplink, since its Open vSwitch has no bonds".into());

@@ -68,7 +68,7 @@ impl Reader {
             let records = state.networks().get(&port.network).zip(state.hosts().get(&port.host));
             let picture = leading.evidence.pictures.get(&port.host);
             records.is_none_or(|(network, host)| !network.spans(host))
-                && picture.is_some_and(|it| it.tunnels_of(port.network).next().is_some())
+                && picture.is_some_and(|it| it.tunnels().of(port.network).next().is_some())
         };
         let warnings = index.ports.iter().filter_map(|(network, ports)| {
             let vms: Listing<String> = ports.iter().filter(loses_tunnels).map(|it| index.name(it)).collect();

@@ -4,8 +4,8 @@
 //! serves one leadership. It is created when the leader's epoch is applied, and dropped when the leader is
 //! replaced. It runs unchanged in the daemon, in simulations, and when a recorded leadership is replayed.
 //!
-//! [`Reconciler`] passes each event to its parts. A part owns its state, reports what it [waits](Wait) for, and
-//! imports only from the parts above it in this table. `tests/layers.rs` checks that.
+//! [`Reconciler`] passes each event to its parts. A part owns its state, reports what it [waits](Wait) for,
+//! and imports only from the parts above it in this table. `tests/layers.rs` checks that.
 //!
 //! | module | job |
 //! |---|---|

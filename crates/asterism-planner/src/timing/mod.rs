@@ -1,7 +1,7 @@
 //! All times of the planner and the reconciler, with their reasons.
 //!
 //! Many values are right only in relation to others. `relations.rs` asserts these relations at compile time.
-//! [`Settings`] has the values that a caller passes in. BFD intervals follow from the [budget](crate::budget).
+//! [`Settings`] has what a caller passes in. BFD intervals follow from the [budget](crate::budget).
 
 mod damping;
 mod relations;

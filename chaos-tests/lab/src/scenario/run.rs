@@ -116,7 +116,13 @@ impl Run<'_> {
         if matches!(verb, Verb::Vms { .. }) {
             self.monitors = None; // they know the VMs that there were
         }
-        self.testbed.take(verb)
+        self.testbed.take(verb)?;
+        if *verb == Verb::Steer && self.monitors.is_none() && self.testbed.lab.vms().next().is_some() {
+            // The first burst of probes can make BFD fail, and leave a bond on a detour.
+            self.monitors = Some(Monitors::start(&self.testbed.lab, self.options)?);
+            self.testbed.take(verb)?;
+        }
+        Ok(())
     }
 
     fn measure(&mut self, measure: &Measure, progress: &mut dyn FnMut(&str)) -> Result<()> {
@@ -124,6 +130,9 @@ impl Run<'_> {
             Some(monitors) => monitors,
             None => Monitors::start(&self.testbed.lab, self.options)?,
         };
+        if self.measured.is_empty() {
+            monitors.counted = monitors.broadcasters.tally().calls();
+        }
         let seen = self.observe(measure, &mut monitors)?;
         self.monitors = Some(monitors);
         progress(&super::table::sentence(&seen));

@@ -63,19 +63,23 @@ fn conversions_survive_a_killed_leader_and_a_frozen_center() {
         let center = lab.star_centers(NETWORK)?["p1"];
         request(&lab, "mesh")?;
         wait_for("the direct tunnels exist", || Ok(count_tunnels(&lab, leaf, "")? == 3))?;
-        lab.freeze(center, Daemons::Both)?;
+        freeze_without_queue(&mut lab, center)?;
         lab.restore_path(leaf, other)?;
         finish_with_frozen_host(&mut lab, &traffic, center, leaf)?;
         traffic.convert(&lab, "mesh")?;
 
-        // The leader has not noticed the failure yet, and may elect this host. It must queue no frames:
-        // any replaced center would forward them when it resumes, with or without a conversion.
-        lab.cut(center, Underlay::Transport)?;
-        lab.freeze(center, Daemons::Both)?;
+        // The leader has not noticed the failure yet, and may elect this host.
+        freeze_without_queue(&mut lab, center)?;
         request(&lab, "stars")?;
         finish_with_frozen_host(&mut lab, &traffic, center, leaf)?;
         traffic.convert(&lab, "stars")
     });
+}
+
+/// Any replaced center forwards its queued frames when it resumes, with or without a conversion.
+fn freeze_without_queue(lab: &mut Lab, center: HostName) -> Result<()> {
+    lab.cut(center, Underlay::Transport)?;
+    lab.freeze(center, Daemons::Both)
 }
 
 /// Kills the leader while the temporary VNI is in use. Then the frozen host resumes with the old shape.

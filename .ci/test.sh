@@ -57,9 +57,10 @@ compute() {
     tests chaos --skip process:: --skip external_
 }
 
-# Each lane runs one laboratory at a time. Scenarios are the heaviest tests, so only the first lane starts with them.
+# Each lane runs one laboratory at a time. Scenarios are the heaviest tests, so only the first lane starts with them,
+# and one lane waits until they have ended. Switches that starve duplicate frames, which no load excuses.
 laboratory() {
-    local lane lanes=() scenarios others
+    local lane delayed lanes=() scenarios others
     tests lab --test-threads "$(nproc)" exclusive_
     scenarios=$(list_shared_tests scenarios::)
     others=$(list_shared_tests --skip scenarios::)
@@ -67,13 +68,16 @@ laboratory() {
     chrt --batch --pid 0 $$
     {
         run_unclaimed "$scenarios"
+        run_unclaimed "$others" &
+        delayed=$!
         # This waits for the build in the background.
         build --tests
         tests chaos --test-threads 1 process::
         run_unclaimed "$others"
+        wait "$delayed"
     } &
     lanes+=($!)
-    for ((lane = 1; lane < laboratories; lane++)); do
+    for ((lane = 2; lane < laboratories; lane++)); do
         run_unclaimed "$others $scenarios" &
         lanes+=($!)
     done

@@ -136,12 +136,13 @@ pub fn events(
     let mut add = |network, cause, due| found.push((Trigger { network, cause }, due));
     for network in with_gateway(state, picture) {
         let view = |picture| View { picture, network };
+        let is_root = |picture| view(picture).patch_port().is_some_and(|port| port.interfaces.is_empty());
         if let Some(delay) =
             seen.before.map_or(Some(timing::RELEARNING), |before| new_path(view(before), view(picture)))
         {
             add(network, Cause::NewPath, Due::At(now + delay));
-        } else if seen.is_new_session {
-            // The VMs at and below a host get no beacons while it does not answer.
+        } else if seen.is_new_session || is_root(picture) && !seen.before.is_some_and(is_root) {
+            // VMs get no beacons while a host on their way does not answer, or ends it as a standby.
             add(network, Cause::IdleVms, Due::At(now + timing::SECOND_FLUSH));
         }
     }

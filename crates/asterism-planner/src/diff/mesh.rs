@@ -29,17 +29,21 @@ impl Differ<'_> {
         }
     }
 
-    /// Whether a port of a mesh may still be the uplink of a star: it is the only protected one, and others
-    /// are being added. This happens without a conversion when an old database or snapshot is restored.
+    /// Whether a port of a mesh may still be the uplink of a star: it is the only protected one in use, and
+    /// others are being added or unblocked. This happens without a new key when an old database or snapshot
+    /// is restored, or a host was outside the network during a conversion.
     pub(super) fn may_be_uplink(
         &self,
         port: &ObservedPort,
         bridge: &ObservedBridge,
         missing: &[&TargetPort],
     ) -> bool {
-        let is_protected = |port: &ObservedPort| port.is_protected == Some(true);
-        missing.iter().any(|port| !self.observed.foreign_names.contains(port.name.as_str()))
-            && is_protected(port)
+        let is_protected = |port: &ObservedPort| port.is_protected == Some(true) && !port.is_blocked;
+
+        let gains_ports =
+            || missing.iter().any(|port| !self.observed.foreign_names.contains(port.name.as_str()));
+        is_protected(port)
             && bridge.ports.values().filter(|port| is_protected(port)).nth(1).is_none()
+            && (gains_ports() || bridge.ports.len() > 1)
     }
 }

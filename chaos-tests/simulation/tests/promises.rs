@@ -51,7 +51,7 @@ fn these_seeds_keep_every_promise_and_every_fault_happens() {
 /// A standby becomes root after the time for beacons. A host rejoins a mesh with the rows of a star.
 #[test]
 fn idle_vms_are_reached_after_late_changes_of_a_role() {
-    for seed in [1798686620285424, 1798686722126373] {
+    for seed in [1798686620285424, 1798686722126373, 1798687098327981] {
         assert_kept(&run(seed, &Options::default()));
     }
 }

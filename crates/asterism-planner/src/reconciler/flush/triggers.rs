@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use asterism_model::{BfdState, HostId, NetworkId, NetworkState, Topology, Vni};
+use asterism_model::{BfdState, HostId, NetworkId, NetworkState, ObservedPort, Topology, Vni};
 
 use super::paths::Uplink;
 use crate::{
@@ -224,7 +224,14 @@ fn left_by_vms(
         }
         let is_mesh = |network: &NetworkId| state.topologies().get(network).is_some_and(Topology::is_mesh);
         let Some(network) = earlier.network.filter(is_mesh) else { continue };
-        if earlier.guests.keys().any(|name| bridge.is_none_or(|bridge| !bridge.guests.contains_key(name))) {
+        // A center that has missed the conversion relays frames, so others expect those VMs behind it.
+        let relays = |port: &ObservedPort| port.is_protected == Some(false) && !port.is_blocked;
+        let has_stopped_relaying = state.topologies()[&network].temporary_vni.is_none()
+            && earlier.ports.values().any(relays)
+            && !bridge.is_some_and(|bridge| bridge.ports.values().any(relays));
+        if has_stopped_relaying
+            || earlier.guests.keys().any(|name| bridge.is_none_or(|bridge| !bridge.guests.contains_key(name)))
+        {
             left.push((network, host));
         }
         if bridge.is_some_and(|bridge| bridge.guests.keys().any(|name| !earlier.guests.contains_key(name))) {

@@ -19,6 +19,9 @@ use crate::{
     journal::Journal,
 };
 
+/// How long a test may hold something back: longer than any test runs.
+pub(crate) const FOR_EVER: Duration = Duration::from_secs(24 * 3600);
+
 /// A pool, shared by all threads.
 pub(crate) struct Pool {
     pub(crate) clock: Clock,
@@ -52,6 +55,8 @@ pub(crate) struct State {
     pub(crate) domains: i64,
     /// How many more `tunnel.create` must pass their check before any of them continues.
     pub(crate) racers: usize,
+    /// How many hosts a starting master may enable for now.
+    pub(crate) enabling_limit: usize,
     pub(crate) is_closing: bool,
 }
 

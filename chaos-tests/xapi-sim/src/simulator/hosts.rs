@@ -12,7 +12,7 @@ use crate::{
     calls::{configure_controller, create_tunnel_rows, destroy_host, pif},
     clock::Clock,
     database::Database,
-    pool::{Condition, Pool},
+    pool::{Condition, FOR_EVER, Pool},
     simulator::mastership,
     value::Value,
 };
@@ -199,6 +199,11 @@ impl Simulator {
         configure_controller(&self.0.pool, &host);
     }
 
+    /// Makes a starting master pause after it has enabled so many hosts, until the limit is raised.
+    pub fn limit_enabling(&self, hosts: usize) {
+        self.0.pool.change(|state| state.enabling_limit = hosts);
+    }
+
     /// The toolstack of a host restarts.
     pub fn restart_toolstack(&self, name: &str) {
         self.stop_toolstack(name);
@@ -290,7 +295,8 @@ impl Simulator {
         let pool = Arc::clone(&self.0.pool);
         let work = move || {
             pool.sleep(pool.clock.scaled(STARTING));
-            for host in hosts {
+            for (enabled, host) in hosts.into_iter().enumerate() {
+                pool.wait(FOR_EVER, |state| (enabled < state.enabling_limit).then_some(()));
                 pool.write(|database| {
                     if database.has("host", &host) {
                         database.set("host", &host, "enabled", Value::Bool(true));

@@ -209,6 +209,7 @@ fn state(spec: &PoolSpec, database: Database, hosts: &[String]) -> State {
         bridges: 0,
         domains: 0,
         racers: 0,
+        enabling_limit: usize::MAX,
         is_closing: false,
     }
 }

@@ -21,14 +21,12 @@ use crate::{
     calls::{self, Refusal},
     fault::{self, Effect},
     journal::{CallRecord, Outcome},
-    pool::Condition,
+    pool::{Condition, FOR_EVER},
     value::Value,
 };
 
 /// How long a client may take to send a request that it has begun.
 const REQUEST_LIMIT: Duration = Duration::from_secs(60);
-/// How long a fault may hold a call: longer than any test runs.
-const FOR_EVER: Duration = Duration::from_secs(24 * 3600);
 
 /// A stream, with or without TLS.
 trait Stream: Read + Write {}

@@ -191,6 +191,7 @@ impl Replay {
         // The recorded client asked again until it was so.
         if line["request"]["method"] == "host.get_all_records_where" {
             let wanted = line["response"]["result"].as_object().unwrap().len();
+            self.pool.limit_enabling(wanted);
             let deadline = Instant::now() + SILENT;
             while count(&answer) != wanted && Instant::now() < deadline {
                 answer = client::post_within(limit, address, path, &request);
@@ -229,6 +230,8 @@ impl Replay {
             return controls::perform(&self.pool, &mut self.names, control);
         }
         let host = self.host(text("host"));
+        // The recording saw each step of a master's start, so each step lasts until it is compared.
+        self.pool.limit_enabling(0);
         match text("op") {
             "restart_toolstack" => {
                 self.pool.stop_toolstack(&host);

@@ -6,6 +6,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    panic::resume_unwind,
     sync::Arc,
 };
 
@@ -83,14 +84,15 @@ impl Search {
         });
     }
 
-    /// Collects attempts until one succeeds. Cancel-safe.
+    /// Collects attempts until one succeeds. Cancel-safe. An attempt's panic continues in the caller.
     async fn run(&mut self, refusals: &mut Refusals) -> Result<Session, NoneLeft> {
         while let Some(attempt) = self.running.join_next().await {
-            // Ignore an attempt that was aborted or panicked.
-            let Ok((address, result)) = attempt else { continue };
-            match result {
-                Ok(session) => return Ok(session),
-                Err(error) => self.handle_error(&address, error, refusals),
+            match attempt {
+                Ok((_, Ok(session))) => return Ok(session),
+                Ok((address, Err(error))) => self.handle_error(&address, error, refusals),
+                Err(failed) if failed.is_panic() => resume_unwind(failed.into_panic()),
+                // The runtime is shutting down.
+                Err(_) => {}
             }
         }
         Err(NoneLeft)

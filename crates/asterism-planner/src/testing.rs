@@ -1,14 +1,43 @@
-//! Helpers for the unit tests: states from scripts, evidence from short texts, and readable output.
+//! Helpers for the unit tests: states from scripts, evidence from short texts, and files of cases.
 
 use std::collections::BTreeMap;
 
-use asterism_model::{HostId, NetworkState};
+use asterism_model::{HostId, NetworkId, NetworkState};
 pub use asterism_testkit::model::state;
+use expect_test::ExpectFile;
 
 use crate::{Evidence, HostEvidence, Path, SessionEvidence, Tick};
 
-/// One host a line: `h1 up 0: h2 up 10, h3 down 4000`, `h2 lost 500`, `h3 awaited 0`, with `halted` behind it
-/// where its pool says so; times in milliseconds.
+/// Checks a file of cases, which empty lines divide. A case has comments after `#`, given lines after `>`,
+/// and questions after `?`, each with its expected answer below. The first block is given in every case.
+pub fn check_cases(file: ExpectFile, answer: fn(given: &str, question: &str) -> String) {
+    let text = file.data();
+    let (setup, cases) = text.split_once("\n\n").expect("a file has a set-up and cases");
+    let mut actual = format!("{setup}\n");
+    for case in cases.split("\n\n") {
+        let given = setup.lines().chain(case.lines()).filter_map(|line| line.strip_prefix("> "));
+        let given = Vec::from_iter(given).join("\n");
+        actual += "\n";
+        for line in case.lines().filter(|line| line.starts_with(['#', '>', '?'])) {
+            actual += &format!("{line}\n");
+            actual.extend(line.strip_prefix("? ").map(|question| answer(&given, question)));
+        }
+    }
+    file.assert_eq(&actual);
+}
+
+/// `at 4000`, in milliseconds.
+pub fn time_of(question: &str) -> Tick {
+    tick(question.strip_prefix("at ").unwrap())
+}
+
+/// Whether a line begins with a host's id, as no line of a script does.
+pub fn is_evidence(line: &str) -> bool {
+    line.strip_prefix('h').is_some_and(|rest| rest.starts_with(char::is_numeric))
+}
+
+/// One host a line: `h1 up 0: h2 up 10, h3 down 4000`, `h2 lost 500`, `h3 awaited 0`; times in milliseconds.
+/// `halted` (its pool says so), `blocked`, `name-taken` or `given-up` may follow the session's time.
 pub fn evidence(text: &str) -> Evidence {
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     Evidence { hosts: lines.map(host_evidence).collect(), ..Evidence::default() }
@@ -37,8 +66,18 @@ fn host_evidence(line: &str) -> (HostId, HostEvidence) {
         other => panic!("a session is not `{other}`"),
     };
     let paths = paths.split(',').map(str::trim).filter(|path| !path.is_empty()).map(path).collect();
-    let is_down_in_pool = words.get(3) == Some(&"halted");
-    (host_id(words[0]), HostEvidence { paths, is_down_in_pool, ..HostEvidence::new(session) })
+    let mut host = HostEvidence { paths, ..HostEvidence::new(session) };
+    match words[3..] {
+        [] => {}
+        ["halted"] => host.is_down_in_pool = true,
+        ["blocked"] => host.blocked = Some("claimed by another cluster".into()),
+        ["name-taken"] => {
+            host.blocked_networks = [(NetworkId(1), "the bridge name ast1 is taken".into())].into()
+        }
+        ["given-up"] => host.given_up = Some("it was cut off".into()),
+        _ => panic!("`{line}` has an unknown word"),
+    }
+    (host_id(words[0]), host)
 }
 
 fn path(text: &str) -> (HostId, Path) {

@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 
 use asterism_model::{
-    ClusterId, Command, Datapath, Detection, Encapsulation, FeatureLevel, HostId, HostSpec, NetworkSpec,
-    NetworkState, NodeId, Operation, OvsdbEndpoint, PoolAttachmentSpec, Reply, Resilience, Shape, Timestamp,
-    Transport,
+    ClusterId, Command, FeatureLevel, HostId, NetworkState, Operation, Reply, Resilience, Shape, Timestamp,
 };
 use asterism_planner::{
     Evidence, HealthTimeouts, HostEvidence, Path, Plan, SessionEvidence, Targets, Tick, plan,
 };
+use asterism_testkit::model::script;
 
 pub const POOLS: usize = 16;
 pub const CLUSTER: ClusterId = ClusterId(0xa57e);
@@ -20,51 +19,31 @@ pub const NOW: Tick = Tick(60_000);
 pub fn hosts(count: usize) -> NetworkState {
     let mut state = NetworkState::default();
     commit(&mut state, Operation::InitCluster { cluster: CLUSTER, name: "scale".parse().unwrap() });
-    commit(&mut state, Operation::ClaimEpoch { node: NodeId(1) });
+    run(&mut state, "claim c1");
     for pool in 0..POOLS {
-        commit(&mut state, Operation::AddPool { name: format!("p{pool}").parse().unwrap() });
+        run(&mut state, &format!("pool p{pool}"));
     }
     for number in 0..u32::try_from(count).unwrap() {
-        let address = std::net::Ipv4Addr::from(0x0a00_0001 + number).into();
-        let transport = ("lan".parse().unwrap(), Transport { address, mtu: 1600, outside: None });
-        let host = HostSpec {
-            name: format!("h{number}").parse().unwrap(),
-            ovsdb: OvsdbEndpoint::Tcp((address, 6640).into()),
-            datapath: Datapath::System,
-            transports: BTreeMap::from([transport]),
-        };
-        let pool = format!("p{}", number as usize % POOLS).parse().unwrap();
-        commit(&mut state, Operation::AddHost { pool, host });
+        let address = std::net::Ipv4Addr::from(0x0a00_0001 + number);
+        run(&mut state, &format!("host p{}/h{number} lan={address}/1600", number as usize % POOLS));
     }
     state
 }
 
 /// Adds networks over all pools, without choices.
 pub fn add_networks(state: &mut NetworkState, count: usize, shape: Shape, resilience: Resilience) {
-    let attachment = PoolAttachmentSpec { transport: "lan".parse().unwrap(), preferred_host: None };
-    let pools: BTreeMap<_, _> =
-        (0..POOLS).map(|pool| (format!("p{pool}").parse().unwrap(), attachment.clone())).collect();
+    let pools: String = (0..POOLS).map(|pool| format!(" p{pool}")).collect();
     if shape == Shape::Mesh {
         commit(state, Operation::RaiseLevel { level: FeatureLevel::HIGHEST });
     }
     for number in 0..count {
-        let network = NetworkSpec {
-            shape,
-            name: format!("n{number}").parse().unwrap(),
-            encapsulation: Encapsulation::Vxlan,
-            mtu: None,
-            vni: None,
-            resilience,
-            detection: Detection::Normal,
-            pools: pools.clone(),
-            preferred_pool: None,
-            is_encrypted: false,
-            authentication: Default::default(),
-            description: String::new(),
-            gateway: None,
-        };
-        commit(state, Operation::CreateNetwork(network));
+        run(state, &format!("network n{number}{pools} shape={shape} resilience={resilience}"));
     }
+}
+
+/// Applies a line of script without the test kit's checks, which are too slow for large states.
+fn run(state: &mut NetworkState, line: &str) {
+    commit(state, script::parse(line, state).operation);
 }
 
 /// Makes the plan's choices.

@@ -122,9 +122,7 @@ impl Place {
     }
 
     fn apply(&mut self, operation: Operation) {
-        let reply =
-            self.state.apply(&Command { caller: None, request: None, at: self.state.clock(), operation });
-        assert!(matches!(reply, Reply::Applied { .. }), "{reply:?}");
+        self.state = self.state.after(&operation).unwrap();
     }
 
     fn adopt(&mut self) {

@@ -159,37 +159,34 @@ fn a_loop_that_no_leader_created_is_opened() {
 }
 
 /// A root 1 with its standby 2, a star-center 3 with its standby 4, and 4's leaf 5.
-fn dual(change: impl FnOnce(&mut Ledger)) -> Ledger {
-    let mut ledger = Ledger::default();
-    let hosts: [(u32, &[&[u32]]); 5] = [
-        (1, &[&[2], &[3], &[4]]),
-        (2, &[&[1], &[3], &[4]]),
-        (3, &[&[1, 2], &[4], &[5]]),
-        (4, &[&[3, 1, 2], &[5]]),
-        (5, &[&[3, 4]]),
-    ];
-    for (host, ports) in hosts {
-        ledger.learn(h(host), Certainty::Switch, [&layouts(ports)]);
-    }
-    change(&mut ledger);
-    ledger
+fn dual() -> Ledger {
+    Ledger::default()
+        .with(1, &[&[2], &[3], &[4]])
+        .with(2, &[&[1], &[3], &[4]])
+        .with(3, &[&[1, 2], &[4], &[5]])
+        .with(4, &[&[3, 1, 2], &[5]])
+        .with(5, &[&[3, 4]])
 }
 
-const KEPT: [(u32, Want); 5] =
-    [(1, Want::Keep), (2, Want::Keep), (3, Want::Keep), (4, Want::Keep), (5, Want::Keep)];
+impl Ledger {
+    /// After a host's switch has reported these ports.
+    fn with(mut self, host: u32, ports: &[&[u32]]) -> Self {
+        self.learn(h(host), Certainty::Switch, [&layouts(ports)]);
+        self
+    }
+}
 
 fn keep(peers: &[u32]) -> Vec<(u32, Want)> {
-    KEPT.into_iter().filter(|(peer, _)| peers.contains(peer)).collect()
+    peers.iter().map(|peer| (*peer, Want::Keep)).collect()
 }
 
 #[test]
 fn a_network_at_rest_may_be_given_again_as_it_is() {
     for host in 1..=5 {
         // As if it were new: it was emptied.
-        let ledger = dual(|ledger| {
-            ledger.learn(h(host), Certainty::Switch, [&Layouts::new()]);
-        });
-        let whole = dual(|_| {});
+        let mut ledger = dual();
+        ledger.learn(h(host), Certainty::Switch, [&Layouts::new()]);
+        let whole = dual();
         let [wanted] = whole.within(N).layouts(h(host)) else { panic!() };
         let wants = wanted.peers().map(|peer| (peer, Want::Link)).collect();
         assert_eq!(ledger.withheld(N, h(host), wanted, &wants), BTreeSet::new(), "{host}");
@@ -200,15 +197,14 @@ fn a_network_at_rest_may_be_given_again_as_it_is() {
 #[test]
 fn the_standby_waits_for_the_old_center_to_turn_its_port() {
     let swapped = [&[1, 2][..], &[3], &[5]];
-    check_ports(&dual(|_| {}), 4, &swapped, &keep(&[1, 2, 3, 5]), &[3]);
+    check_ports(&dual(), 4, &swapped, &keep(&[1, 2, 3, 5]), &[3]);
     // The old center blocks no tunnel: two of its ports are merged.
-    check_ports(&dual(|_| {}), 3, &[&[4, 1, 2], &[5]], &keep(&[1, 2, 4, 5]), &[]);
-    let turned = dual(|ledger| {
-        ledger.learn(h(3), Certainty::Switch, [&layouts(&[&[4, 1, 2], &[5]])]);
-    });
+    check_ports(&dual(), 3, &[&[4, 1, 2], &[5]], &keep(&[1, 2, 4, 5]), &[]);
+    let turned = dual().with(3, &[&[4, 1, 2], &[5]]);
     check_ports(&turned, 4, &swapped, &keep(&[1, 2, 3, 5]), &[]);
     // What was sent may not have arrived.
-    let sent = dual(|ledger| ledger.add(h(3), &layouts(&[&[4, 1, 2], &[5]])));
+    let mut sent = dual();
+    sent.add(h(3), &layouts(&[&[4, 1, 2], &[5]]));
     check_ports(&sent, 4, &swapped, &keep(&[1, 2, 3, 5]), &[3]);
 }
 
@@ -227,16 +223,13 @@ fn a_host_with_one_port_never_waits() {
 #[test]
 fn a_bond_that_is_parted_keeps_what_it_prefers_if_both_may_be_joined() {
     // 5, a leaf, becomes the center below 3 and above 4, which both still hold each other in plain ports.
-    let both = dual(|ledger| {
-        ledger.learn(h(4), Certainty::Switch, [&layouts(&[&[3], &[5]])]);
-    });
+    let both = dual().with(4, &[&[3], &[5]]);
     check_ports(&both, 5, &[&[3], &[4]], &keep(&[3, 4]), &[4]);
 }
 
 #[test]
 fn a_bond_is_not_parted_toward_hosts_of_which_nothing_is_known() {
-    let mut ledger = Ledger::default();
-    ledger.learn(h(4), Certainty::Switch, [&layouts(&[&[5, 6]])]);
+    let ledger = Ledger::default().with(4, &[&[5, 6]]);
     for want in [Want::Keep, Want::Spare] {
         check_ports(&ledger, 4, &[&[5], &[6]], &[(5, want), (6, want)], &[6]);
     }

@@ -7,8 +7,8 @@ use std::{
 };
 
 use asterism_model::{
-    BfdState, ClusterId, Command, Fence, HostDiff, HostId, NetworkId, NetworkState, ObservedHost, Operation,
-    PoolId, Reply, Star, Topology,
+    BfdState, ClusterId, Fence, HostDiff, HostId, NetworkId, NetworkState, ObservedHost, Operation, PoolId,
+    Reply, Star, Topology,
 };
 use asterism_planner::{
     Evidence, FlapDamping, HealthTimeouts, HostEvidence, Path, Plan, SessionEvidence, Tick, check, judge,
@@ -112,20 +112,11 @@ fn plan_now(state: &NetworkState, evidence: &Evidence) -> Plan {
 
 /// The state after the plan is adopted.
 fn adopt(state: &NetworkState, plan: &Plan) -> NetworkState {
-    let mut after = state.clone();
-    if !plan.changes.is_empty() {
-        let changes = plan.changes.clone();
-        apply(
-            &mut after,
-            Operation::AdoptTopology { epoch: state.epoch(), based_on: plan.based_on, changes },
-        );
+    let Plan { based_on, changes, .. } = plan.clone();
+    if changes.is_empty() {
+        return state.clone();
     }
-    after
-}
-
-fn apply(state: &mut NetworkState, operation: Operation) {
-    let reply = state.apply(&Command { caller: None, request: None, at: state.clock(), operation });
-    assert!(matches!(reply, Reply::Applied { .. }), "{}", model::render::reply(&reply));
+    state.after(&Operation::AdoptTopology { epoch: state.epoch(), based_on, changes }).unwrap()
 }
 
 proptest! {
@@ -197,13 +188,7 @@ proptest! {
 
     #[test]
     fn the_order_in_which_pools_are_filled_is_no_matter(order in Just(filling()).prop_shuffle()) {
-        // The order within a pool is kept, since the lowest id wins a tie.
-        let mut counters = [0; POOLS];
-        let script: String = order.iter().map(|pool| {
-            counters[*pool] += 1;
-            format!("host p{pool}/h{0} 10.0.{pool}.{0}\n", counters[*pool])
-        }).collect();
-        prop_assert_eq!(choices(&script), choices(&in_order()));
+        prop_assert_eq!(choices(&hosts_in(&order)), choices(&hosts_in(&filling())));
     }
 }
 
@@ -214,9 +199,14 @@ fn filling() -> Vec<usize> {
     (0..POOLS * HOSTS).map(|place| place / HOSTS).collect()
 }
 
-fn in_order() -> String {
-    let hosts = (0..POOLS).flat_map(|pool| (1..=HOSTS).map(move |host| (pool, host)));
-    hosts.map(|(pool, host)| format!("host p{pool}/h{host} 10.0.{pool}.{host}\n")).collect()
+/// Adds a host to each of these pools in turn. The order within a pool is kept: the lowest id wins a tie.
+fn hosts_in(pools: &[usize]) -> String {
+    let mut counters = [0; POOLS];
+    let line = |pool: &usize| {
+        counters[*pool] += 1;
+        format!("host p{pool}/h{0} 10.0.{pool}.{0}\n", counters[*pool])
+    };
+    pools.iter().map(line).collect()
 }
 
 /// The first choices for some networks, by name.

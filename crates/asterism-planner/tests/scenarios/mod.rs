@@ -9,6 +9,7 @@ mod stage;
 
 use std::{fmt::Write as _, fs, path::Path};
 
+use expect_test::expect_file;
 use stage::Stage;
 
 const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scenarios");
@@ -49,12 +50,7 @@ fn every_scenario_file_is_a_test() {
 }
 
 fn plays_as_written(path: &Path) {
-    let expected = fs::read_to_string(path).unwrap();
-    let played = play(&expected);
-    if played != expected {
-        assert!(std::env::var_os("UPDATE_EXPECT").is_some(), "{}", difference(&expected, &played));
-        fs::write(path, played).unwrap();
-    }
+    expect_file![path].assert_eq(&play(&fs::read_to_string(path).unwrap()));
 }
 
 /// Returns the scenario with its actual output.
@@ -76,19 +72,4 @@ fn play(script: &str) -> String {
     }
     assert_eq!(stage.take_seen(), "", "the last verbs have no `----` after them");
     format!("{}\n", out.trim_end())
-}
-
-/// The first line that differs, with what is around it.
-fn difference(expected: &str, played: &str) -> String {
-    let same = expected.lines().zip(played.lines()).take_while(|(one, other)| one == other).count();
-    let around = |text: &str| {
-        let lines: Vec<&str> = text.lines().skip(same.saturating_sub(3)).take(10).collect();
-        lines.join("\n")
-    };
-    format!(
-        "line {} differs (UPDATE_EXPECT=1 accepts it)\nexpected:\n{}\nplayed:\n{}",
-        same + 1,
-        around(expected),
-        around(played)
-    )
 }

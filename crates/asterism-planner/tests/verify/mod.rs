@@ -358,7 +358,6 @@ fn a_switch_that_is_too_old_is_a_note_with_what_it_lacks() {
 #[test]
 fn pools_without_center_or_standby_are_reported() {
     let mut world = world();
-    let state = |world: &World| world.state().clone();
     for label in ["p2/e", "p2/f"] {
         world.operate(&format!("disable {label}"));
     }
@@ -370,7 +369,7 @@ fn pools_without_center_or_standby_are_reported() {
     world.operate("update n set=p3");
     world.operate("update n set=p4");
     world.settle();
-    assert!(state(&world).networks().values().all(|network| network.pools.len() == 4));
+    assert!(world.state().networks().values().all(|network| network.pools.len() == 4));
     check(
         &world,
         expect![[r#"
@@ -390,14 +389,11 @@ fn one_network_of_several_is_looked_at_alone() {
     world.settle();
     world.set_alive(host(&world, "p2/f"), false);
     world.settle();
-    let only = |id: u32| show(&found(&world, Some(NetworkId(id))));
     expect![[r#"
         1 networks, 3 hosts, 2 links
     "#]]
-    .assert_eq(&only(2));
-    let problems = |id: u32| found(&world, Some(NetworkId(id))).problems.len();
-    let all: BTreeMap<u32, usize> = [1, 2].into_iter().map(|id| (id, problems(id))).collect();
-    assert!(all[&1] > 0 && all[&2] == 0);
+    .assert_eq(&show(&found(&world, Some(NetworkId(2)))));
+    assert!(!found(&world, Some(NetworkId(1))).problems.is_empty());
 }
 
 mod mesh;

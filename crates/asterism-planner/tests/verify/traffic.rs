@@ -7,20 +7,18 @@ use asterism_testkit::model::state;
 
 use super::*;
 
+/// Adds a tunnel with the kind and the peer of our first one.
+fn add_foreign_tunnel(rows: &mut ObservedHost, name: &str, key: Option<Vni>) {
+    let ports = rows.bridges.values().flat_map(|bridge| bridge.ports.values());
+    let ours = ports.flat_map(|port| port.interfaces.values()).next().unwrap();
+    let (kind, remote_ip) = (ours.kind.to_string(), ours.options.get("remote_ip").unwrap().to_owned());
+    rows.foreign_tunnels.insert(ForeignTunnel { name: name.into(), kind, remote_ip, key });
+}
+
 #[test]
 fn a_network_that_blocks_vm_traffic_is_broken_though_every_tunnel_is_up() {
     let mut world = world();
-    doctor(&mut world, "p1/c", |rows| {
-        let ours = rows.bridges.values().flat_map(|bridge| bridge.ports.values());
-        let ours = ours.flat_map(|port| port.interfaces.values()).next().unwrap().clone();
-        let key: u32 = ours.options.get("key").unwrap().parse().unwrap();
-        rows.foreign_tunnels.insert(ForeignTunnel {
-            name: "xapi1_port2".into(),
-            kind: ours.kind.into(),
-            remote_ip: ours.options.get("remote_ip").unwrap().to_owned(),
-            key: Vni::new(key),
-        });
-    });
+    doctor(&mut world, "p1/c", |rows| add_foreign_tunnel(rows, "xapi1_port2", Vni::new(1)));
     check(
         &world,
         expect![[r#"
@@ -33,12 +31,7 @@ fn a_network_that_blocks_vm_traffic_is_broken_though_every_tunnel_is_up() {
 #[test]
 fn tunnels_whose_flows_may_choose_a_networks_key_are_noted() {
     let mut world = world();
-    doctor(&mut world, "p1/c", |rows| {
-        let ours = rows.bridges.values().flat_map(|bridge| bridge.ports.values());
-        let ours = ours.flat_map(|port| port.interfaces.values()).next().unwrap().clone();
-        let (kind, remote_ip) = (ours.kind.into(), ours.options.get("remote_ip").unwrap().to_owned());
-        rows.foreign_tunnels.insert(ForeignTunnel { name: "ovn-1".into(), kind, remote_ip, key: None });
-    });
+    doctor(&mut world, "p1/c", |rows| add_foreign_tunnel(rows, "ovn-1", None));
     check(
         &world,
         expect![[r#"
@@ -56,9 +49,7 @@ fn a_tunnel_that_is_in_the_way_of_ours_is_named_with_the_error() {
         let mut ours = rows.bridges.values_mut().flat_map(|bridge| bridge.ports.values_mut());
         let ours = ours.next().unwrap().interfaces.values_mut().next().unwrap();
         ours.error = Some("could not add network device at1-1 to ofproto (File exists)".into());
-        let key = Vni::new(ours.options.get("key").unwrap().parse().unwrap());
-        let (kind, remote_ip) = (ours.kind.to_string(), ours.options.get("remote_ip").unwrap().to_owned());
-        rows.foreign_tunnels.insert(ForeignTunnel { name: "t9".into(), kind, remote_ip, key });
+        add_foreign_tunnel(rows, "t9", Vni::new(1));
     });
     let found = found(&world, None);
     let [problem] = found.problems.as_slice() else { panic!("{found:?}") };

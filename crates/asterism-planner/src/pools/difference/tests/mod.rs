@@ -39,6 +39,16 @@ impl Fixture {
         fixture
     }
 
+    /// The pool still has the network that the state has deleted.
+    fn deleted() -> Self {
+        Self { state: state(&format!("{POOL}{CARRYING}\ndelete n")), ..Self::settled(CARRYING) }
+    }
+
+    #[track_caller]
+    fn assert_settled(&self) {
+        assert_eq!(self.difference(), PoolDifference::default());
+    }
+
     fn difference(&self) -> PoolDifference {
         let status = |_: HostId, _| Some(TunnelStatus { is_active: true, ..TunnelStatus::default() });
         let target = pool_target(&self.state, PoolId(1), status).unwrap();
@@ -72,9 +82,7 @@ impl Fixture {
 
 #[test]
 fn a_pool_that_carries_nothing_is_left_as_it_is() {
-    Fixture::of("").check(expect![[r#"
-        0 calls in all
-    "#]]);
+    Fixture::of("").assert_settled();
 }
 
 #[test]
@@ -90,13 +98,7 @@ fn a_network_is_made_with_all_that_it_needs() {
         create a tunnel on host 00000000-0000-0000-0000-000000000002
         set a tunnel's status on host 00000000-0000-0000-0000-000000000002"#]]
     .assert_eq(&fixture.pool.done.join("\n"));
-}
-
-#[test]
-fn what_is_there_is_left_alone() {
-    Fixture::settled(CARRYING).check(expect![[r#"
-        0 calls in all
-    "#]]);
+    fixture.assert_settled();
 }
 
 #[test]
@@ -154,9 +156,7 @@ fn label_mtu_status_and_transport_follow_the_state() {
 
 #[test]
 fn a_deleted_network_goes_with_its_tunnels() {
-    let mut fixture = Fixture::settled(CARRYING);
-    fixture.state = state(&format!("{POOL}{CARRYING}\ndelete n"));
-    fixture.check(expect![[r#"
+    Fixture::deleted().check(expect![[r#"
         destroy a tunnel on host 00000000-0000-0000-0000-000000000001
         destroy a tunnel on host 00000000-0000-0000-0000-000000000002
         3 calls in all
@@ -171,27 +171,20 @@ fn hosts_listen_after_the_last_network_too() {
         install sdn-controller-ca.pem
         2 calls in all
     "#]]);
-    Fixture::of("\nlevel 2").check(expect![[r#"
-        0 calls in all
-    "#]]);
+    Fixture::of("\nlevel 2").assert_settled();
 }
 
 #[test]
 fn a_deleted_network_stays_while_something_needs_it() {
-    let deleted = || {
-        let mut fixture = Fixture::settled(CARRYING);
-        fixture.state = state(&format!("{POOL}{CARRYING}\ndelete n"));
-        fixture
-    };
     for is_plugged in [true, false] {
-        let mut fixture = deleted();
+        let mut fixture = Fixture::deleted();
         fixture.network().vms = vms(&["web", "db"], is_plugged);
         fixture.check(expect![[r#"
             ! network n is deleted, and VM db, VM web have interfaces on it: move these interfaces to another network, or delete them
             0 calls in all
         "#]]);
     }
-    let mut fixture = deleted();
+    let mut fixture = Fixture::deleted();
     fixture.pool.shows.hosts.get_mut(&XapiUuid(2)).unwrap().is_live = false;
     fixture.check(expect![[r#"
         destroy a tunnel on host 00000000-0000-0000-0000-000000000001
@@ -203,8 +196,7 @@ fn a_deleted_network_stays_while_something_needs_it() {
 #[test]
 fn as_many_vms_are_named_as_fit_in_a_sentence() {
     let message = |names: &[&str], snapshots: &[&str], unknown: usize| {
-        let mut fixture = Fixture::settled(CARRYING);
-        fixture.state = state(&format!("{POOL}{CARRYING}\ndelete n"));
+        let mut fixture = Fixture::deleted();
         let mut all = vms(names, true);
         let of_kind = |vm: ObservedVm| ObservedVm { kind: VmKind::Snapshot, ..vm };
         all.extend(vms(snapshots, false).into_iter().map(|(reference, vm)| (reference, of_kind(vm))));
@@ -289,9 +281,7 @@ fn networks_of_other_clusters_and_of_later_leaders_are_left_alone() {
         let foreign = ObservedPoolNetwork { key: key.into(), ..ours.clone() };
         fixture.pool.shows.networks.insert(ObjectRef(key.into()), foreign);
     }
-    fixture.check(expect![[r#"
-        0 calls in all
-    "#]]);
+    fixture.assert_settled();
 }
 
 #[test]
@@ -375,9 +365,7 @@ fn a_move_is_permanent_once_the_network_has_the_new_transport() {
     }
     let bonded = format!("{POOL}{CARRYING}{BONDED}\nupdate n set=x1:xapi0");
     fixture.state = state(&bonded);
-    fixture.check(expect![[r#"
-        0 calls in all
-    "#]]);
+    fixture.assert_settled();
 
     // The bond is undone.
     let mut fixture = Fixture::settled(CARRYING);
@@ -402,8 +390,7 @@ fn no_tunnel_is_taken_away_before_there_is_a_place_for_the_next() {
 /// XAPI would refuse each call.
 #[test]
 fn tunnels_stay_while_the_pool_is_protected() {
-    let mut fixture = Fixture::settled(CARRYING);
-    fixture.state = state(&format!("{POOL}{CARRYING}\ndelete n"));
+    let mut fixture = Fixture::deleted();
     fixture.pool.shows.protection = Some(asterism_model::PoolProtection::HighAvailability);
     // XAPI protects only plugged tunnels.
     fixture.network().tunnels.get_mut(&XapiUuid(2)).unwrap().is_attached = false;

@@ -106,8 +106,7 @@ fn networks_with_vms_come_first_and_begun_ones_next() {
 
 #[test]
 fn vms_of_one_name_are_counted() {
-    let mut fixture = Fixture::settled(CARRYING);
-    fixture.state = Fixture::of(&format!("{CARRYING}\ndelete n")).state;
+    let mut fixture = Fixture::deleted();
     for (reference, label) in [("1", "old"), ("2", "web"), ("3", "old")] {
         let vm = ObservedVm { label: label.into(), ..ObservedVm::default() };
         fixture.network().vms.insert(ObjectRef(reference.into()), vm);

@@ -17,6 +17,8 @@ use proptest::{
     test_runner::{Config, TestRunner},
 };
 
+use crate::stored::variant;
+
 proptest! {
     /// P8, with `World::apply` as the judge: it panics where a state is invalid, or where a refusal changed
     /// one.
@@ -171,12 +173,6 @@ fn histories_apply_and_refuse_every_operation_and_meet_most_refusals() {
         assert!(hardly_refused || *refused >= 10, "{operation}: {applied} applied, {refused} refused");
     }
     assert!(refusals.len() >= 30, "{} refusals: {refusals:?}", refusals.len());
-}
-
-/// The name of an enum's variant.
-fn variant(value: &impl std::fmt::Debug) -> String {
-    let text = format!("{value:?}");
-    text.split(|c: char| !c.is_ascii_alphanumeric()).next().unwrap_or_default().to_owned()
 }
 
 fn used_up_counters() -> impl Strategy<Value = BTreeMap<&'static str, u64>> {

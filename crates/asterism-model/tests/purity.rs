@@ -5,6 +5,8 @@
 
 use std::{collections::BTreeMap, fs, path::PathBuf};
 
+use crate::tidy;
+
 /// What each crate may use of our own crates. A new crate or arrow gets an ADR first, then a place here.
 const OURS: &[(&str, &[&str])] = &[
     ("asterism-model", &[]),
@@ -117,23 +119,16 @@ fn the_pure_crates_know_no_io_no_time_and_no_chance() {
 #[test]
 fn the_pure_crates_use_no_impure_part_of_the_standard_library() {
     for name in ["asterism-model", "asterism-planner"] {
-        let mut files = Vec::new();
-        rust_files(&members()[name].join("src"), &mut files);
+        let mut files = tidy::sources();
+        files.retain(|file| file.path.starts_with(&format!("crates/{name}/src/")));
         assert!(!files.is_empty());
-        for file in files {
-            let text = fs::read_to_string(&file).unwrap();
-            for (number, line) in text.lines().enumerate() {
-                let code = line.split("//").next().unwrap_or_default();
-                for (word, reason) in IMPURE_WORDS {
-                    assert!(
-                        !code.contains(word),
-                        "{}:{}: `{word}` in a pure crate: {reason}",
-                        file.display(),
-                        number + 1
-                    );
-                }
-            }
-        }
+        tidy::check(files, |file| {
+            file.text.lines().zip(1..).find_map(|(line, number)| {
+                let code = line.split("//").next()?;
+                let (word, reason) = IMPURE_WORDS.iter().find(|(word, _)| code.contains(word))?;
+                Some(format!("has `{word}` in line {number}, in a pure crate: {reason}"))
+            })
+        });
     }
 }
 
@@ -213,15 +208,4 @@ fn members() -> BTreeMap<String, PathBuf> {
         (!manifest.contains_key("workspace")).then_some((name, directory))
     };
     entries.filter_map(|entry| member(entry.unwrap().path())).collect()
-}
-
-fn rust_files(directory: &std::path::Path, found: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(directory).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            rust_files(&path, found);
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            found.push(path);
-        }
-    }
 }

@@ -174,20 +174,20 @@ fn anchor(heading: &str) -> String {
 }
 
 /// Reports all violations at once.
-fn check(files: Vec<TextFile>, rule: impl Fn(&TextFile) -> Option<String>) {
+pub fn check(files: Vec<TextFile>, rule: impl Fn(&TextFile) -> Option<String>) {
     let broken: Vec<String> =
         files.iter().filter_map(|file| Some(format!("{} {}", file.path, rule(file)?))).collect();
     assert!(broken.is_empty(), "\n{}", broken.join("\n"));
 }
 
 /// A file of text, with its path from the repository's root.
-struct TextFile {
-    path: String,
-    text: String,
+pub struct TextFile {
+    pub path: String,
+    pub text: String,
 }
 
 /// The files in a crate's `src`.
-fn sources() -> Vec<TextFile> {
+pub fn sources() -> Vec<TextFile> {
     let is_source = |file: &TextFile| file.path.contains("/src/") && file.path.ends_with(".rs");
     let sources: Vec<TextFile> = files().into_iter().filter(is_source).collect();
     assert!(sources.len() > 50, "found {} source files only", sources.len());

@@ -1,6 +1,6 @@
 //! Tests that the audit trail records each requested change once, with its result.
 
-use asterism_model::{AccessRole, AuditResult, Caller, Command, Operation, Timestamp, audit::MAX_AUDIT};
+use asterism_model::{AuditResult, audit::MAX_AUDIT};
 use asterism_testkit::model::{World, script};
 use expect_test::{Expect, expect};
 
@@ -78,15 +78,11 @@ fn details_report_the_fields_and_no_secret() {
 #[test]
 fn the_trail_is_bounded_and_its_numbers_report_what_was_dropped() {
     let mut world = World::of("init lab");
-    let caller = Caller { name: "x".repeat(64), role: AccessRole::Operator, from: "10.0.0.9".into() };
-    let operation = Operation::RecordDenied { method: "Write".into() };
-    for at in 0..MAX_AUDIT as u64 + 5 {
-        world.state.apply(&Command {
-            caller: Some(caller.clone()),
-            request: None,
-            at: Timestamp(at),
-            operation: operation.clone(),
-        });
+    let name = "x".repeat(64);
+    for at in 0..MAX_AUDIT + 5 {
+        world
+            .state
+            .apply(&script::parse(&format!("@{at} by={name}:operator@10.0.0.9 denied Write"), &world.state));
     }
     let trail = world.state.audit();
     assert_eq!((trail.len(), trail[0].sequence), (MAX_AUDIT, 6));

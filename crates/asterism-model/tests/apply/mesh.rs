@@ -3,7 +3,7 @@
 use asterism_model::{Refusal, Reply};
 use asterism_testkit::model::{World, script};
 
-use super::refusals::refuse;
+use super::refusals::after;
 
 /// A mesh under a temporary VNI, a pool with an old switch, and an adopted network.
 const MESH: &str = "
@@ -24,7 +24,7 @@ const MESH: &str = "
 ";
 
 /// Cases for the list of all refusals.
-pub fn refusals() -> impl Iterator<Item = (String, Refusal)> {
+pub fn refusals() -> Vec<(String, Refusal)> {
     let hosts: String = (1..128).map(|host| format!("host p1/h{host} 10.0.1.{host}\n")).collect();
     let cases = [
         ("", "network n9 p2 shape=mesh"),
@@ -37,10 +37,7 @@ pub fn refusals() -> impl Iterator<Item = (String, Refusal)> {
         (&hosts, "host p1/last 10.0.2.1"),
         (&hosts, "update mesh set=x1:xenbr1"),
     ];
-    let refused = |(more, case)| {
-        (format!("(mesh) {case}"), refuse(&mut World::of(&format!("{MESH}{more}")).state, case))
-    };
-    cases.map(refused).into_iter()
+    cases.map(|(more, case)| after("(mesh) ", &format!("{MESH}{more}"), &[case])).concat()
 }
 
 #[test]

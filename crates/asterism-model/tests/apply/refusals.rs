@@ -6,6 +6,8 @@ use asterism_model::{NetworkState, Operation, Refusal, Reply, encode_state};
 use asterism_testkit::model::{World, script};
 use expect_test::{expect, expect_file};
 
+use crate::stored::{variant, variants_of};
+
 /// What each case begins with: two pools, three hosts, two networks.
 const LAB: &str = "
     init lab
@@ -240,54 +242,31 @@ fn the_audit_trail_keeps_the_wording_of_each_refusal() {
 #[test]
 fn there_is_a_case_of_every_refusal() {
     let met: BTreeSet<String> = cases().iter().map(|(_, refusal)| variant(refusal)).collect();
-    let declared = include_str!("../../src/refusal/mod.rs");
-    let (_, body) = declared.split_once("pub enum Refusal {").unwrap();
-    let (body, _) = body.split_once("\n}\n").unwrap();
-    let all: BTreeSet<String> = body
-        .lines()
-        .filter_map(|line| line.strip_prefix("    "))
-        .filter(|line| line.starts_with(|first: char| first.is_ascii_uppercase()))
-        .map(variant_in)
-        .collect();
+    let all = variants_of(include_str!("../../src/refusal/mod.rs"), "Refusal");
     assert!(all.len() > 30, "{all:?}");
     assert_eq!(met, all);
 }
 
 #[test]
 fn long_lists_are_cut() {
-    let mut world = World::of("init lab");
-    for pool in 0..11 {
-        world.execute(Operation::AddPool { name: format!("pool{pool}").parse().unwrap() });
-    }
-    expect!["pool: there is no pool `p1`; pools: pool0, pool1, pool2, pool3, pool4, pool5, pool6, pool7 and 3 more"].assert_eq(&refuse(&mut world.state, "remove-pool p1").to_string());
+    expect!["pool: there is no pool `p1`; pools: pool0, pool1, pool2, pool3, pool4, pool5, pool6, pool7 and 3 more"].assert_eq(&refuse(&mut with_pools(11), "remove-pool p1").to_string());
 }
 
 /// All cases, those included that need more than a line.
 fn cases() -> Vec<(String, Refusal)> {
     let mut cases = vec![
         ("(empty) pool p1".to_owned(), refuse(&mut NetworkState::default(), "pool p1")),
-        ("(256 pools) pool p1".to_owned(), refuse(&mut full(), "pool p1")),
+        ("(256 pools) pool p1".to_owned(), refuse(&mut with_pools(256), "pool p1")),
         ("(last epoch) claim c1".to_owned(), refuse(&mut at_last_epoch(), "claim c1")),
     ];
-    for case in CASES {
-        cases.push(((*case).to_owned(), refuse(&mut World::of(LAB).state, case)));
-    }
-    for case in UPDATE_CASES {
-        let mut raised = World::of(&format!("{LAB}\nlevel 3")).state;
-        cases.push((format!("(level 3) {case}"), refuse(&mut raised, case)));
-    }
-    let mut raised = World::of(&format!("{XAPI}\nlevel 3")).state;
-    let case = "change-host x1/a xenbr1=10.1.0.9";
-    cases.push((format!("(xapi) {case}"), refuse(&mut raised, case)));
-    for case in XAPI_CASES {
-        cases.push((format!("(xapi) {case}"), refuse(&mut World::of(XAPI).state, case)));
-    }
+    cases.extend(after("", LAB, CASES));
+    cases.extend(after("(level 3) ", &format!("{LAB}\nlevel 3"), UPDATE_CASES));
+    cases.extend(after("(xapi) ", &format!("{XAPI}\nlevel 3"), &["change-host x1/a xenbr1=10.1.0.9"]));
+    cases.extend(after("(xapi) ", XAPI, XAPI_CASES));
     for (case, _) in super::gateway::CASES {
-        cases.push((format!("(gateway) {case}"), refuse(&mut World::of(super::gateway::LAB).state, case)));
+        cases.extend(after("(gateway) ", super::gateway::LAB, &[case]));
     }
-    for case in ADOPTED_CASES {
-        cases.push((format!("(adopted) {case}"), refuse(&mut World::of(ADOPTED).state, case)));
-    }
+    cases.extend(after("(adopted) ", ADOPTED, ADOPTED_CASES));
     let mut encrypting = World::of(ENCRYPTING).state;
     for (case, between) in [
         ("network n2 p1 encrypted=yes", Some("keys 00112233445566778899aabbccddeeff first")),
@@ -304,20 +283,15 @@ fn cases() -> Vec<(String, Refusal)> {
     }
     cases.extend(super::mesh::refusals());
     cases.extend(super::undo::refusals());
-    let mut leaving = World::of(&format!("{LAB}\nremove p1/a")).state;
-    cases.push(("(leaving) enable p1/a".to_owned(), refuse(&mut leaving, "enable p1/a")));
-    let mut shared = World::of(&format!("{LAB}\nhost p3/a lan=10.0.2.1 wan=10.0.0.1")).state;
-    cases.push((
-        "(same address) network n3 p1 p3:wan".to_owned(),
-        refuse(&mut shared, "network n3 p1 p3:wan"),
-    ));
-    let mut disabled = World::of(&format!("{LAB}\ndisable p1/b")).state;
-    cases.push(("(disabled) move n1 p1/b".to_owned(), refuse(&mut disabled, "move n1 p1/b")));
-    let mut preferring = World::of(&format!("{LAB}\nupdate n1 prefer=p1")).state;
-    cases.push(("(preferring p1) move-pool n1 p2".to_owned(), refuse(&mut preferring, "move-pool n1 p2")));
-    let mut invited = World::of(&format!("{LAB}\ninvite c4 10.9.0.4:7400\nretire c2")).state;
-    for case in ["invite c2 10.9.0.2:7400", "invite c4 10.9.0.5:7400"] {
-        cases.push((format!("(c4 invited, c2 retired) {case}"), refuse(&mut invited, case)));
+    for (label, more, case) in [
+        ("(leaving) ", "remove p1/a", "enable p1/a"),
+        ("(same address) ", "host p3/a lan=10.0.2.1 wan=10.0.0.1", "network n3 p1 p3:wan"),
+        ("(disabled) ", "disable p1/b", "move n1 p1/b"),
+        ("(preferring p1) ", "update n1 prefer=p1", "move-pool n1 p2"),
+        ("(c4 invited, c2 retired) ", "invite c4 10.9.0.4:7400\nretire c2", "invite c2 10.9.0.2:7400"),
+        ("(c4 invited, c2 retired) ", "invite c4 10.9.0.4:7400\nretire c2", "invite c4 10.9.0.5:7400"),
+    ] {
+        cases.extend(after(label, &format!("{LAB}\n{more}"), &[case]));
     }
     let backup = Box::new(World::of("init other id=9").state.for_restore());
     let restore = Operation::RestoreState { state: backup, members: BTreeSet::new() };
@@ -327,9 +301,15 @@ fn cases() -> Vec<(String, Refusal)> {
     cases
 }
 
-fn full() -> NetworkState {
+/// The refusal of each case in the state after a script.
+pub fn after(label: &str, script: &str, cases: &[&str]) -> Vec<(String, Refusal)> {
+    let state = World::of(script).state;
+    cases.iter().map(|case| (format!("{label}{case}"), refuse(&mut state.clone(), case))).collect()
+}
+
+fn with_pools(count: usize) -> NetworkState {
     let mut world = World::of("init lab");
-    for pool in 0..256 {
+    for pool in 0..count {
         world.execute(Operation::AddPool { name: format!("pool{pool}").parse().unwrap() });
     }
     world.state
@@ -342,17 +322,9 @@ fn at_last_epoch() -> NetworkState {
     serde_json::from_value(stored["value"].clone()).unwrap()
 }
 
-pub fn refuse(state: &mut NetworkState, line: &str) -> Refusal {
+fn refuse(state: &mut NetworkState, line: &str) -> Refusal {
     match state.apply(&script::parse(line, state)) {
         Reply::Refused(refusal) => refusal,
         applied @ Reply::Applied { .. } => panic!("`{line}` was not refused: {applied:?}"),
     }
-}
-
-fn variant(refusal: &Refusal) -> String {
-    variant_in(&format!("{refusal:?}"))
-}
-
-fn variant_in(text: &str) -> String {
-    text.split(|c: char| !c.is_ascii_alphanumeric()).next().unwrap().to_owned()
 }

@@ -1,7 +1,7 @@
 //! Tests the limits of sessions and events.
 
 use asterism_model::{Command, Effect, Operation, Reply, RequestId, SessionId, Timestamp};
-use asterism_testkit::model::World;
+use asterism_testkit::model::{World, script};
 
 #[test]
 fn the_session_unused_for_longest_makes_room() {
@@ -44,12 +44,7 @@ fn only_the_last_thousand_events_are_kept() {
 fn full_of_sessions() -> World {
     let mut world = World::of("@1 init lab");
     for at in 2..=1025 {
-        world.apply(&Command {
-            caller: None,
-            request: None,
-            at: Timestamp(at),
-            operation: Operation::OpenSession,
-        });
+        world.apply(&script::parse(&format!("@{at} session"), &world.state));
     }
     world
 }

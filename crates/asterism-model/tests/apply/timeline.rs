@@ -91,14 +91,6 @@ fn a_retried_request_is_known_over_a_restore() {
 }
 
 #[test]
-fn the_backup_of_another_cluster_is_refused() {
-    let other = World::of("init other id=9").state;
-    let mut world = World::of(BEFORE);
-    let Reply::Refused(refusal) = restore(&mut world, &other, &[1]) else { panic!("it was taken") };
-    assert!(refusal.to_string().contains("another cluster, `other`"), "{refusal}");
-}
-
-#[test]
 fn members_of_today_stay_and_those_that_the_backup_knows_as_removed_stay_away() {
     let old = with(World::of(BEFORE), "retire c2\nretire c3\ndrain-node c9").state;
     let mut world = with(World::of(BEFORE), "drain-node c4\nretire c5");

@@ -4,7 +4,7 @@ use asterism_model::{Refusal, Reply, config::Configuration};
 use asterism_testkit::model::{World, generate::reachable_state, script};
 use proptest::prelude::*;
 
-use super::refusals::refuse;
+use super::refusals::after;
 
 const LAB: &str = "init lab\nclaim c1\nlevel 4\npool p1\npool p2\nhost p1/a 10.0.0.1\nhost p1/b 10.0.0.2";
 
@@ -50,14 +50,12 @@ fn only_the_last_deleted_networks_are_remembered() {
 
 /// The refusals of feature level 4.
 pub(super) fn refusals() -> Vec<(String, Refusal)> {
-    let mut state =
-        World::of(&format!("{LAB}\nkeys 00112233445566778899aabbccddeeff first\nnetwork n p1 encrypted=yes"))
-            .state;
+    let script = format!("{LAB}\nkeys 00112233445566778899aabbccddeeff first\nnetwork n p1 encrypted=yes");
     let outside = |address| {
         let change = serde_json::json!({"set_transports": {"lan": {"outside": address}}});
         format!(r#"json {{"update_host":{{"host":{{"pool":"p1","host":"a"}},"change":{change}}}}}"#)
     };
     let described = r#"json {"update_network":{"network":"n","change":{"description":"a\nb"}}}"#;
     let cases = ["undelete n", "undelete m", described, &outside("fd00::1"), &outside("192.0.2.1")];
-    cases.map(|case| (format!("(level 4) {case}"), refuse(&mut state, case))).into()
+    after("(level 4) ", &script, &cases)
 }

@@ -139,8 +139,7 @@ fn commands_of_version_1_are_read_and_written_byte_for_byte() {
 #[test]
 fn every_kind_of_operation_is_kept() {
     let variants = variants_of(include_str!("../../src/command.rs"), "Operation");
-    let operations = COMMANDS.iter().map(|(_, line)| format!("{:?}", command_of(line).operation));
-    let kept: BTreeSet<String> = operations.map(|operation| first_word(&operation)).collect();
+    let kept = BTreeSet::from_iter(COMMANDS.iter().map(|(_, line)| variant(&command_of(line).operation)));
     assert!(variants.len() >= 14);
     assert_eq!(kept, variants);
     assert_eq!(fs::read_dir(directory().join("commands")).unwrap().count(), COMMANDS.len());
@@ -280,7 +279,7 @@ fn the_kept_states_have_every_kind_of_event() {
     let mut met = BTreeSet::new();
     for Kept { file, .. } in STATES {
         let state = decode_state(&kept(file)).unwrap();
-        met.extend(state.events().iter().map(|event| first_word(format!("{:?}", event.kind))));
+        met.extend(state.events().iter().map(|event| variant(&event.kind)));
     }
     assert_eq!(met, variants);
 }
@@ -397,6 +396,11 @@ pub fn variants_of(source: &str, name: &str) -> BTreeSet<String> {
     let (body, _) = body.split_once("\n}\n").unwrap();
     let is_variant = |line: &&str| line.starts_with(|first: char| first.is_ascii_uppercase());
     body.lines().filter_map(|line| line.strip_prefix("    ")).filter(is_variant).map(first_word).collect()
+}
+
+/// The name of an enum's variant.
+pub fn variant(value: &impl std::fmt::Debug) -> String {
+    first_word(format!("{value:?}"))
 }
 
 fn first_word(text: impl AsRef<str>) -> String {

@@ -8,7 +8,7 @@ use asterism_model::{
     PoolAttachmentSpec, RequestId, Resilience, SessionId, SettingsChange, Shape, Timestamp, Transport,
     TransportChange, TransportName, Vni,
 };
-use expect_test::{Expect, expect};
+use expect_test::expect;
 use proptest::{collection::btree_map, collection::vec, option, prelude::*};
 use prost::Message;
 
@@ -73,70 +73,60 @@ fn authentication() -> impl Strategy<Value = Authentication> {
     proptest::sample::select(vec![Authentication::Keys, Authentication::Certificates])
 }
 
-fn network_spec() -> impl Strategy<Value = NetworkSpec> {
-    let vni = (Vni::MIN.get()..=Vni::MAX.get()).prop_map(|number| Vni::new(number).unwrap());
-    let encapsulation = proptest::sample::select(Encapsulation::ALL.to_vec());
-    let numbers = (option::of(any::<u16>()), option::of(vni));
-    let failing = (resilience(), detection(), shape());
-    let encryption = (any::<bool>(), authentication());
-    (name(), encapsulation, numbers, failing, attachments(), option::of(name()), encryption).prop_map(
-        |(
+prop_compose! {
+    fn network_spec()(
+        name in name(),
+        encapsulation in proptest::sample::select(Encapsulation::ALL.to_vec()),
+        mtu in option::of(any::<u16>()),
+        vni in option::of(Vni::MIN.get()..=Vni::MAX.get()),
+        (resilience, detection, shape) in (resilience(), detection(), shape()),
+        (pools, preferred_pool) in (attachments(), option::of(name())),
+        (is_encrypted, authentication) in (any::<bool>(), authentication()),
+    ) -> NetworkSpec {
+        NetworkSpec {
             name,
             encapsulation,
-            (mtu, vni),
-            (resilience, detection, shape),
+            mtu,
+            vni: vni.and_then(Vni::new),
+            resilience,
+            detection,
+            shape,
             pools,
             preferred_pool,
-            encryption,
-        )| {
-            NetworkSpec {
-                name,
-                encapsulation,
-                mtu,
-                vni,
-                resilience,
-                detection,
-                shape,
-                pools,
-                preferred_pool,
-                is_encrypted: encryption.0,
-                authentication: encryption.1,
-                description: String::new(),
-                gateway: None,
-            }
-        },
-    )
+            is_encrypted,
+            authentication,
+            description: String::new(),
+            gateway: None,
+        }
+    }
 }
 
-fn network_change() -> impl Strategy<Value = NetworkChange> {
-    let preferences = (btree_map(name(), option::of(name()), 0..3), option::of(option::of(name())));
-    let failing = (option::of(resilience()), option::of(detection()), option::of(shape()));
-    let pools = (attachments(), vec(name(), 0..3));
-    let encryption = (option::of(any::<bool>()), option::of(authentication()));
-    (option::of(any::<u16>()), failing, encryption, pools, preferences).prop_map(
-        |(
+prop_compose! {
+    fn network_change()(
+        mtu in option::of(any::<u16>()),
+        resilience in option::of(resilience()),
+        detection in option::of(detection()),
+        shape in option::of(shape()),
+        (is_encrypted, authentication) in (option::of(any::<bool>()), option::of(authentication())),
+        (set_pools, remove_pools) in (attachments(), vec(name(), 0..3)),
+        prefer_hosts in btree_map(name(), option::of(name()), 0..3),
+        prefer_pool in option::of(option::of(name())),
+    ) -> NetworkChange {
+        NetworkChange {
             mtu,
-            (resilience, detection, shape),
-            (is_encrypted, authentication),
-            (set_pools, remove_pools),
-            (prefer_hosts, prefer_pool),
-        )| {
-            NetworkChange {
-                mtu,
-                resilience,
-                detection,
-                shape,
-                is_encrypted,
-                authentication,
-                set_pools,
-                remove_pools,
-                prefer_hosts,
-                prefer_pool,
-                description: None,
-                gateway: None,
-            }
-        },
-    )
+            resilience,
+            detection,
+            shape,
+            is_encrypted,
+            authentication,
+            set_pools,
+            remove_pools,
+            prefer_hosts,
+            prefer_pool,
+            description: None,
+            gateway: None,
+        }
+    }
 }
 
 fn operation() -> impl Strategy<Value = Operation> {
@@ -283,9 +273,8 @@ proptest! {
     }
 }
 
-fn check_error(operation: v1::write_request::Operation, expected: Expect) {
-    let request = v1::WriteRequest { request_id: None, operation: Some(operation) };
-    expected.assert_eq(&operation_from_request(&request).unwrap_err().to_string());
+fn received(message: v1::write_request::Operation) -> Result<Operation, FieldError> {
+    operation_from_request(&v1::WriteRequest { request_id: None, operation: Some(message) })
 }
 
 fn host_message() -> v1::AddHost {
@@ -304,18 +293,12 @@ fn host_message() -> v1::AddHost {
 
 #[test]
 fn omitted_values_have_defaults() {
-    let request = v1::WriteRequest {
-        request_id: None,
-        operation: Some(v1::write_request::Operation::AddHost(host_message())),
-    };
-    let Ok(Operation::AddHost { host, .. }) = operation_from_request(&request) else { unreachable!() };
+    use v1::write_request::Operation as Message;
+    let Ok(Operation::AddHost { host, .. }) = received(Message::AddHost(host_message())) else { panic!() };
     assert_eq!(host.datapath, Datapath::System);
     assert_eq!(host.transports[&"storage".parse().unwrap()].mtu, 1500);
-
     let network = v1::CreateNetwork { name: "blue".into(), ..Default::default() };
-    let operation = Some(v1::write_request::Operation::CreateNetwork(network));
-    let request = v1::WriteRequest { request_id: None, operation };
-    let Ok(Operation::CreateNetwork(spec)) = operation_from_request(&request) else { unreachable!() };
+    let Ok(Operation::CreateNetwork(spec)) = received(Message::CreateNetwork(network)) else { panic!() };
     assert_eq!((spec.resilience, spec.detection), (Resilience::Dual, Detection::Normal));
 }
 
@@ -331,53 +314,35 @@ fn a_drain_keeps_its_extent() {
 #[test]
 fn an_error_names_the_field_and_what_would_be_valid() {
     use v1::write_request::Operation as Message;
-    let mut host = host_message();
-    host.transports.get_mut("storage").unwrap().mtu = Some(70_000);
-    check_error(
-        Message::AddHost(host),
-        expect![[
-            r#"add_host.transports["storage"].mtu: 70000 is out of range: expected at most 65535 bytes"#
-        ]],
-    );
-    let mut host = host_message();
-    host.transports.get_mut("storage").unwrap().address = "10.20.1".into();
-    check_error(
-        Message::AddHost(host),
-        expect![[
-            r#"add_host.transports["storage"].address: `10.20.1` is not an IP address: expected IPv4 or IPv6"#
-        ]],
-    );
-    check_error(
-        Message::AddHost(v1::AddHost { datapath: 9, ..host_message() }),
-        expect!["add_host.datapath: 9 is not known: expected system, netdev"],
-    );
+    let (mut large_mtu, mut short_address) = (host_message(), host_message());
+    large_mtu.transports.get_mut("storage").unwrap().mtu = Some(70_000);
+    short_address.transports.get_mut("storage").unwrap().address = "10.20.1".into();
     let preference = v1::Preference { name: Some("a b".into()) };
-    check_error(
+    let messages = [
+        Message::AddHost(large_mtu),
+        Message::AddHost(short_address),
+        Message::AddHost(v1::AddHost { datapath: 9, ..host_message() }),
         Message::UpdateNetwork(v1::UpdateNetwork {
             network: "blue".into(),
             prefer_hosts: [("p1".to_owned(), preference)].into(),
             ..Default::default()
         }),
-        expect![[
-            r#"update_network.prefer_hosts["p1"].name: `a b` is not a name: expected 1 to 63 of the letters a to z and A to Z, digits, `.`, `_` and `-`, beginning with a letter or digit"#
-        ]],
-    );
-    check_error(
         Message::CreateNetwork(v1::CreateNetwork { name: "blue".into(), vni: Some(0), ..Default::default() }),
-        expect!["create_network.vni: VNI 0 is out of range: expected 1 to 16777215"],
-    );
-    check_error(
         Message::MoveCenter(v1::MoveCenter { network: "blue".into(), host: "a".into() }),
-        expect!["move_center.host: `a` is not a host: expected POOL/HOST"],
-    );
-    check_error(
         Message::ChangeSettings(v1::ChangeSettings { mode: 7, ..Default::default() }),
-        expect!["change_settings.mode: 7 is not known: expected active, read_only"],
-    );
-    check_error(
         Message::EnableHost(v1::EnableHost { host: "a".into() }),
-        expect!["enable_host.host: `a` is not a host: expected POOL/HOST"],
-    );
+    ];
+    let errors = messages.map(|message| format!("{}\n", received(message).unwrap_err()));
+    expect![[r#"
+        add_host.transports["storage"].mtu: 70000 is out of range: expected at most 65535 bytes
+        add_host.transports["storage"].address: `10.20.1` is not an IP address: expected IPv4 or IPv6
+        add_host.datapath: 9 is not known: expected system, netdev
+        update_network.prefer_hosts["p1"].name: `a b` is not a name: expected 1 to 63 of the letters a to z and A to Z, digits, `.`, `_` and `-`, beginning with a letter or digit
+        create_network.vni: VNI 0 is out of range: expected 1 to 16777215
+        move_center.host: `a` is not a host: expected POOL/HOST
+        change_settings.mode: 7 is not known: expected active, read_only
+        enable_host.host: `a` is not a host: expected POOL/HOST
+    "#]].assert_eq(&errors.concat());
 }
 
 #[test]

@@ -11,7 +11,7 @@ use std::{
 use anyhow::{Context as _, bail};
 use asterism_api::{
     Security, client,
-    v1::{self, AdminClient, Consistency, receipt::Effect, replica::Status, write_request::Operation},
+    v1::{self, AdminClient, Consistency, receipt::Effect, write_request::Operation},
 };
 use asterism_model::NodeId;
 use asterism_pki::{InitialPki, Subject};
@@ -101,10 +101,7 @@ impl Contender for Cluster {
     async fn settled(&self) -> anyhow::Result<Option<usize>> {
         let mut admin = self.admins()?.swap_remove(0);
         let all = admin.get_cluster_status(v1::GetClusterStatusRequest { local: false }).await?.into_inner();
-        let applied = |replica: &v1::Replica| match &replica.status {
-            Some(Status::Reachable(status)) => Some(status.applied_index),
-            Some(Status::Unreachable(_)) | None => None,
-        };
+        let applied = |replica: &v1::Replica| Some(replica.reachable()?.applied_index);
         let indexes: Vec<Option<u64>> = all.replicas.iter().map(applied).collect();
         let is_whole =
             indexes.len() == 3 && indexes.iter().all(|index| index.is_some() && *index == indexes[0]);

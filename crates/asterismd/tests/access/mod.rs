@@ -239,25 +239,14 @@ async fn another_authority_takes_over_without_a_restart() {
         until("changes are committed", async || admin.call(add_pool(&format!("p{number}"))).await.map(drop))
             .await;
     }
-    let status = admin_status(&cluster, &new_ca, &new_admin).await;
-    assert!(
-        status.replicas.iter().all(|replica| matches!(&replica.status,
-        Some(v1::replica::Status::Reachable(status)) if status.certificate_alarms.is_empty()
-            && status.certificate_ends_ms > 0)),
-        "{status:?}"
-    );
-}
-
-async fn admin_status(cluster: &Cluster, ca: &str, admin: &Issued) -> v1::ClusterStatus {
-    let mut admin = client(ca, admin, &all(cluster));
-    until("all controllers answer one another, and none has a complaint", async || {
+    let mut admin = client(&new_ca, &new_admin, &all(&cluster));
+    let is_well = |it: &v1::Replica| it.reachable().is_some_and(|it| it.certificate_alarms.is_empty());
+    let status = until("all controllers answer one another, and none has a complaint", async || {
         let status = admin.call(v1::GetClusterStatusRequest { local: false }).await?;
-        let is_well = status.replicas.iter().all(|replica| {
-            matches!(&replica.status, Some(v1::replica::Status::Reachable(status)) if status.certificate_alarms.is_empty())
-        });
-        require(is_well, format!("{status:?}")).map(|()| status)
+        require(status.replicas.iter().all(is_well), format!("{status:?}")).map(|()| status)
     })
-    .await
+    .await;
+    assert!(status.replicas.iter().all(|it| it.reachable().unwrap().certificate_ends_ms > 0), "{status:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -10,8 +10,8 @@ use std::{
     time::Duration,
 };
 
-use asterism_api::{Client, ClientConfig, Security, client::ATTEMPT_TIMEOUT, v1};
-use asterism_rig::ports;
+use asterism_api::{Client, ClientConfig, Security, client::ATTEMPT_TIMEOUT};
+use asterism_rig::{add_pool, ports};
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
@@ -77,9 +77,7 @@ async fn one_command_runs_a_cluster_and_leaves_nothing_behind() {
     let temporary = tempfile::tempdir().unwrap();
     let running = Running::start(&address(), None, temporary.path());
     assert_eq!(entries(temporary.path()), 1);
-    let add = v1::write_request::Operation::AddPool(v1::AddPool { name: "p1".into() });
-    let write = v1::WriteRequest { operation: Some(add), request_id: None };
-    running.client().call(write).await.unwrap();
+    running.client().call(add_pool("p1")).await.unwrap();
     running.interrupt();
     assert_eq!(entries(temporary.path()), 0);
 }

@@ -41,10 +41,8 @@ fn relocate(nodes: &mut Cluster, moving: &[u64], with_peers: &[u64]) {
 /// Waits until each replica reaches all at their current addresses.
 async fn addresses_follow(nodes: &mut Cluster) {
     let expected: Vec<String> = nodes.addresses.values().map(ToString::to_string).collect();
-    let is_there = |replica: &v1::Replica| matches!(replica.status, Some(v1::replica::Status::Reachable(_)));
     let fits = |status: &v1::ClusterStatus| {
-        let known =
-            status.replicas.iter().filter(|replica| is_there(replica)).map(|replica| &replica.address);
+        let known = status.replicas.iter().filter(|it| it.reachable().is_some()).map(|it| &it.address);
         status.leader.is_some() && known.eq(&expected)
     };
     for asked in 1..=3 {

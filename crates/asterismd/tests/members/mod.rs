@@ -146,9 +146,5 @@ async fn a_snapshot_is_kept_restored_and_begins_new_replicas() {
 }
 
 fn epoch(status: &v1::ClusterStatus) -> u64 {
-    let epochs = status.replicas.iter().filter_map(|replica| match &replica.status {
-        Some(v1::replica::Status::Reachable(status)) => Some(status.epoch),
-        Some(v1::replica::Status::Unreachable(_)) | None => None,
-    });
-    epochs.max().unwrap_or(0)
+    status.replicas.iter().filter_map(|replica| Some(replica.reachable()?.epoch)).max().unwrap_or(0)
 }

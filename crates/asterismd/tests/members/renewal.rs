@@ -28,11 +28,8 @@ fn revert_data(nodes: &Cluster) {
 async fn all_take_part(nodes: &mut Cluster) {
     nodes
         .status_where("all three take part", |status| {
-            let applied = status.replicas.iter().map(|replica| match &replica.status {
-                Some(v1::replica::Status::Reachable(status)) => Some(status.applied_index),
-                Some(v1::replica::Status::Unreachable(_)) | None => None,
-            });
-            let applied: Vec<Option<u64>> = applied.collect();
+            let applied =
+                Vec::from_iter(status.replicas.iter().map(|it| Some(it.reachable()?.applied_index)));
             let is_voter = |replica: &v1::Replica| replica.is_voter && replica.refused.is_empty();
             status.invited.is_empty()
                 && applied.len() == 3
@@ -111,10 +108,8 @@ async fn entries_acknowledged_by_a_reverted_member_survive_the_stop_of_the_other
     nodes.ask(&[2]);
     let is_refused = |status: &v1::ClusterStatus| status.replicas.iter().any(|it| !it.refused.is_empty());
     let status = nodes.status_where("it is refused", is_refused).await;
-    let leads = status.replicas.iter().any(|replica| match &replica.status {
-        Some(v1::replica::Status::Reachable(status)) => status.role() == v1::Role::Leader,
-        Some(v1::replica::Status::Unreachable(_)) | None => false,
-    });
+    let leads =
+        status.replicas.iter().filter_map(v1::Replica::reachable).any(|it| it.role() == v1::Role::Leader);
     assert!(!leads, "{status:?}");
 
     nodes.spawn(1);

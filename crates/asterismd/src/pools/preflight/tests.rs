@@ -74,6 +74,20 @@ fn worst(change: impl FnOnce(&mut PoolSurvey)) -> (Severity, String, String) {
     first(&judge(&input(&survey, &open())))
 }
 
+type Change = fn(&mut PoolSurvey);
+
+/// Each change makes an item of this severity the worst, with this subject and this part of a text.
+fn check_worst(severity: Severity, cases: &[(Change, &str, &str)]) {
+    for (change, about, text) in cases {
+        let found = worst(change);
+        assert!(found.0 == severity && found.1 == *about && found.2.contains(text), "{text}: {found:?}");
+    }
+}
+
+fn host_b(pool: &mut PoolSurvey) -> &mut SurveyedHost {
+    pool.hosts.get_mut(&name("b")).unwrap()
+}
+
 fn first(items: &[CheckItem]) -> (Severity, String, String) {
     (items[0].severity(), items[0].about.clone(), items[0].text.clone())
 }
@@ -91,21 +105,16 @@ fn a_healthy_pool_has_no_findings() {
 
 #[test]
 fn each_thing_that_stops_a_network_is_found() {
-    type Change = fn(&mut PoolSurvey);
     let cases: [(Change, &str, &str); 6] = [
         (
             |pool| {
                 pool.authorities.clear();
-                pool.hosts.get_mut(&name("b")).unwrap().is_live = false;
+                host_b(pool).is_live = false;
             },
             "hosts",
             "b are down, so the pool can't install",
         ),
-        (
-            |pool| pool.hosts.get_mut(&name("b")).unwrap().backend = "bridge".into(),
-            "backend",
-            "b do not use Open vSwitch",
-        ),
+        (|pool| host_b(pool).backend = "bridge".into(), "backend", "b do not use Open vSwitch"),
         (|pool| pool.networks.clear(), "transport", "nothing can carry tunnels"),
         (
             |pool| pool.authorities[0].fingerprint = Some(CertificateFingerprint([8; 32])),
@@ -120,22 +129,13 @@ fn each_thing_that_stops_a_network_is_found() {
             "controller",
             "10.9.9.9",
         ),
-        (
-            |pool| pool.hosts.get_mut(&name("b")).unwrap().address = None,
-            "hosts",
-            "b have no usable management address",
-        ),
+        (|pool| host_b(pool).address = None, "hosts", "b have no usable management address"),
     ];
-    for (change, about, text) in cases {
-        let (severity, found_about, found_text) = worst(change);
-        assert_eq!((severity, found_about.as_str()), (Severity::Blocking, about), "{found_text}");
-        assert!(found_text.contains(text), "{found_text}");
-    }
+    check_worst(Severity::Blocking, &cases);
 }
 
 #[test]
 fn a_partial_failure_is_a_warning() {
-    type Change = fn(&mut PoolSurvey);
     let cases: [(Change, &str, &str); 7] = [
         (
             |pool| pool.protection = Some(PoolProtection::HighAvailability),
@@ -147,13 +147,9 @@ fn a_partial_failure_is_a_warning() {
             "transport",
             "`storage` (xenbr1) has no address on b",
         ),
-        (
-            |pool| pool.hosts.get_mut(&name("b")).unwrap().version = "XCP-ng 8.1.0".into(),
-            "version",
-            "b run versions",
-        ),
-        (|pool| pool.hosts.get_mut(&name("b")).unwrap().is_live = false, "hosts", "b are down"),
-        (|pool| pool.hosts.get_mut(&name("b")).unwrap().fingerprint = None, "certificate", "of b"),
+        (|pool| host_b(pool).version = "XCP-ng 8.1.0".into(), "version", "b run versions"),
+        (|pool| host_b(pool).is_live = false, "hosts", "b are down"),
+        (|pool| host_b(pool).fingerprint = None, "certificate", "of b"),
         (
             |pool| {
                 pool.networks[0].hosts.insert(name("b"), None);
@@ -164,11 +160,7 @@ fn a_partial_failure_is_a_warning() {
         ),
         (|pool| pool.certificate = None, "certificate", "in clear"),
     ];
-    for (change, about, text) in cases {
-        let (severity, found_about, found_text) = worst(change);
-        assert_eq!((severity, found_about.as_str()), (Severity::Warning, about), "{found_text}");
-        assert!(found_text.contains(text), "{found_text}");
-    }
+    check_worst(Severity::Warning, &cases);
 }
 
 #[test]

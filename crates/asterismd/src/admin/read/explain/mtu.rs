@@ -71,29 +71,14 @@ fn echo_sizes(network: &PrivateNetwork, transport: IpAddr) -> (u16, u16) {
 
 #[cfg(test)]
 mod tests {
-    use asterism_model::{Command, Encapsulation, NetworkId};
+    use asterism_model::{Encapsulation, NetworkId};
+    use asterism_testkit::model::state;
 
     use super::*;
 
-    /// A state after these operations, as they are stored.
-    fn state_after(operations: &[&str]) -> NetworkState {
-        let mut state = NetworkState::default();
-        for operation in operations {
-            let command = format!(r#"{{"at":0,"operation":{operation}}}"#);
-            let command: Command = serde_json::from_str(&command).expect("a command as it is stored");
-            state.apply(&command);
-        }
-        state
-    }
-
     #[test]
     fn an_echo_of_the_reported_size_fills_what_it_probes() {
-        let state = state_after(&[
-            r#"{"init_cluster":{"cluster":"00000000000000000000000000000007","name":"lab"}}"#,
-            r#"{"add_pool":{"name":"p"}}"#,
-            r#"{"create_network":{"name":"red","encapsulation":"vxlan","mtu":1450,"vni":null,"resilience":"dual",
-               "pools":{"p":{"transport":"vm","preferred_host":null}},"preferred_pool":null}}"#,
-        ]);
+        let state = state("pool p\nnetwork red p mtu=1450");
         let red = &state.networks()[&NetworkId(1)];
         assert!(mtu_finding(&state, red).is_none());
         let sizes = |encapsulation, mtu, transport: &str| {
@@ -108,25 +93,18 @@ mod tests {
 
     #[test]
     fn a_plain_network_beside_an_encrypted_one_is_refused_with_the_mtu_that_fits() {
-        let state = state_after(&[
-            r#"{"init_cluster":{"cluster":"00000000000000000000000000000007","name":"lab"}}"#,
-            r#"{"claim_epoch":{"node":1}}"#,
-            r#"{"raise_level":{"level":2}}"#,
-            r#"{"turn_tunnel_keys":{"secret":{"key":"01234567","sealed":"0011"}}}"#,
-            r#"{"add_pool":{"name":"p"}}"#,
-            r#"{"add_host":{"pool":"p","host":{"name":"a","ovsdb":"tcp:10.0.0.1:6640","datapath":"system",
-               "transports":{"vm":{"address":"10.0.0.1","mtu":1500}}}}}"#,
-            r#"{"add_host":{"pool":"p","host":{"name":"b","ovsdb":"tcp:10.0.0.2:6640","datapath":"system",
-               "transports":{"vm":{"address":"10.0.0.2","mtu":1500}}}}}"#,
-            r#"{"record_guard":{"host":1,"epoch":1,"guard":"present"}}"#,
-            r#"{"record_guard":{"host":2,"epoch":1,"guard":"present"}}"#,
-            r#"{"create_network":{"name":"blue","encapsulation":"vxlan","mtu":null,"vni":null,"resilience":"dual",
-               "pools":{"p":{"transport":"vm","preferred_host":null}},"preferred_pool":null,"is_encrypted":true}}"#,
-            r#"{"create_network":{"name":"plain","encapsulation":"vxlan","mtu":null,"vni":null,"resilience":"dual",
-               "pools":{"p":{"transport":"vm","preferred_host":null}},"preferred_pool":null}}"#,
-            r#"{"create_network":{"name":"other","encapsulation":"gre","mtu":null,"vni":null,"resilience":"dual",
-               "pools":{"p":{"transport":"vm","preferred_host":null}},"preferred_pool":null}}"#,
-        ]);
+        let state = state(
+            "level 2
+            keys 00112233445566778899aabbccddeeff
+            pool p
+            host p/a 10.0.0.1
+            host p/b 10.0.0.2
+            guard h1 present
+            guard h2 present
+            network blue p resilience=dual encrypted=yes
+            network plain p resilience=dual
+            network other p resilience=dual encap=gre",
+        );
         let finding_of =
             |id| ipsec_mtu_finding(&state, &state.networks()[&NetworkId(id)]).map(|finding| finding.text);
         assert_eq!(finding_of(1), None);

@@ -1,6 +1,6 @@
 //! Revokes and extends certificates, and stores join tokens (ADR 43).
 
-use asterism_api::{ApiError, FieldError, convert, v1};
+use asterism_api::{ApiError, FieldError, v1};
 use asterism_client::join::MAX_PAYLOAD;
 use asterism_model::{Caller, NodeId, Operation, StoredToken, Timestamp, chain, hex};
 use asterism_pki::{Certificate, Holder, token};
@@ -30,7 +30,7 @@ impl Certificates {
     ) -> Result<v1::RevokeCertificateResponse, ApiError> {
         let operation = self.revocation(&request).await?;
         info!(?operation, by = %caller, "revocation requested");
-        self.commit(caller, operation).await?;
+        self.proposer.commit(caller, operation).await?;
         Ok(v1::RevokeCertificateResponse {})
     }
 
@@ -95,12 +95,7 @@ impl Certificates {
         let expires = Timestamp(self.consensus.clock.wall().0 + lifetime);
         let token = StoredToken { node: node.map(NodeId), expires, secret: payload, used_by: None };
         info!(node, by = %caller, "join token requested");
-        self.commit(caller, Operation::IssueToken { id, token }).await?;
+        self.proposer.commit(caller, Operation::IssueToken { id, token }).await?;
         Ok(v1::IssueTokenResponse {})
-    }
-
-    async fn commit(&self, caller: Caller, operation: Operation) -> Result<v1::Receipt, ApiError> {
-        let proposed = self.proposer.propose(caller, operation, None).await?;
-        Ok(convert::receipt(proposed.index, proposed.reply)?)
     }
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use asterism_api::{ApiError, Reason, convert, v1};
+use asterism_api::{ApiError, Reason, v1};
 use asterism_model::{Caller, Operation, StateVersion};
 
 use super::propose::Proposer;
@@ -50,8 +50,7 @@ impl Losses {
         loop {
             let operation =
                 Operation::RecoverCluster { survivor: self.consensus.node, lost: BTreeSet::new() };
-            let proposed = self.proposer.propose(caller.clone(), operation, None).await?;
-            let receipt = convert::receipt(proposed.index, proposed.reply)?;
+            let receipt = self.proposer.commit(caller.clone(), operation).await?;
             let timeline = self.consensus.state().timeline();
             tracing::warn!(timeline, by = %caller, "loss of acknowledged changes accepted");
             if timeline > last {

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use asterism_api::{ApiError, FieldError, Reason, v1};
 use asterism_model::{
-    Caller, HostPort, Invitation, MemberChange, MemberRole, Name, NodeId, Operation, Reply,
+    Caller, HostPort, Invitation, MemberChange, MemberRole, Name, NodeId, Operation,
     clocks::{CLOCK_TOLERANCE_MS, Gap},
 };
 use asterism_raft::{MemberStatus, MembershipError, Peer, Status, TransferError, membership::VoterSet};
@@ -360,11 +360,7 @@ impl Members {
 
     async fn propose_change(&self, caller: &Caller, change: MemberChange) -> Result<(), ApiError> {
         tracing::info!(?change, by = %caller, "member change requested");
-        let operation = Operation::ChangeMembers(change);
-        match self.proposer.propose(caller.clone(), operation, None).await?.reply {
-            Reply::Applied { .. } => Ok(()),
-            Reply::Refused(refusal) => Err(refusal.into()),
-        }
+        self.proposer.commit(caller.clone(), Operation::ChangeMembers(change)).await.map(drop)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use asterism_api::{ApiError, Reason};
+use asterism_api::{ApiError, Reason, convert, v1};
 use asterism_model::{Caller, Operation, Refusal, RequestId};
 use asterism_raft::{ProposeError, Proposed};
 
@@ -24,6 +24,12 @@ pub struct Proposer {
 impl Proposer {
     pub fn new(consensus: Consensus, statuses: Statuses) -> Self {
         Self { consensus, statuses }
+    }
+
+    /// Like [`Self::propose`], for a change without a request id. A refusal is an error.
+    pub async fn commit(&self, caller: Caller, operation: Operation) -> Result<v1::Receipt, ApiError> {
+        let proposed = self.propose(caller, operation, None).await?;
+        Ok(convert::receipt(proposed.index, proposed.reply)?)
     }
 
     /// Proposes an operator's change, and waits until it is applied.

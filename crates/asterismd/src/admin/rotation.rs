@@ -1,7 +1,7 @@
 //! Rotates the cluster key: encrypts the secrets in the replicated state again, some at a time.
 
 use asterism_api::{ApiError, Reason, v1};
-use asterism_model::{Caller, NetworkState, Operation, ReencryptedSecret, Reply, SecretOwner};
+use asterism_model::{Caller, NetworkState, Operation, ReencryptedSecret, SecretOwner};
 use tokio::sync::watch;
 use tracing::info;
 
@@ -42,9 +42,7 @@ impl KeyRotation {
         let resealed = u32::try_from(work.secrets.len()).unwrap_or(u32::MAX);
         if work.is_change {
             let operation = Operation::ResealSecrets { key_id: key_id.clone(), secrets: work.secrets };
-            if let Reply::Refused(refusal) = self.proposer.propose(caller, operation, None).await?.reply {
-                return Err(refusal.into());
-            }
+            self.proposer.commit(caller, operation).await?;
             info!(key = key_id, resealed, left = work.left, "secrets encrypted with the new cluster key");
         }
         Ok(v1::RotateSecretsResponse { key_id, resealed, left: work.left, lost: work.lost })

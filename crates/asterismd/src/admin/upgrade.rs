@@ -1,7 +1,7 @@
 //! Raises the cluster's feature level. Older versions can't run in the cluster afterwards.
 
 use asterism_api::{ApiError, Reason, v1};
-use asterism_model::{Caller, FeatureLevel, Operation, Reply, level::opened_after};
+use asterism_model::{Caller, FeatureLevel, Operation, level::opened_after};
 use tracing::{info, warn};
 
 use super::propose::Proposer;
@@ -31,10 +31,8 @@ impl Upgrades {
         self.require_newest().await?;
         let before = self.consensus.state().level();
         let level = FeatureLevel::HIGHEST;
-        match self.proposer.propose(caller, Operation::RaiseLevel { level }, None).await?.reply {
-            Reply::Applied { .. } => info!(%level, "feature level raised"),
-            Reply::Refused(refusal) => return Err(refusal.into()),
-        }
+        self.proposer.commit(caller, Operation::RaiseLevel { level }).await?;
+        info!(%level, "feature level raised");
         Ok(v1::FinalizeUpgradeResponse {
             feature_level: level.number(),
             opened: opened_after(before).map(|feature| feature.name.to_owned()).collect(),

@@ -15,24 +15,14 @@ use crate::{busy::run_blocking, consensus::Consensus, credentials::CredentialSta
 
 /// Answers `ApplyConfiguration` on the leader.
 pub struct Configurator {
-    consensus: Consensus,
-    reader: Reader,
-    writer: Writer,
-    pools: PoolAccess,
-    credentials: watch::Receiver<CredentialState>,
+    pub consensus: Consensus,
+    pub reader: Reader,
+    pub writer: Writer,
+    pub pools: PoolAccess,
+    pub credentials: watch::Receiver<CredentialState>,
 }
 
 impl Configurator {
-    pub fn new(
-        consensus: Consensus,
-        reader: Reader,
-        writer: Writer,
-        pools: PoolAccess,
-        credentials: watch::Receiver<CredentialState>,
-    ) -> Self {
-        Self { consensus, reader, writer, pools, credentials }
-    }
-
     pub async fn apply(
         &self,
         caller: Caller,

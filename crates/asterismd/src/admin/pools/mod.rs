@@ -27,24 +27,14 @@ use crate::{
 
 /// Answers the calls that contact a pool's XAPI.
 pub struct XapiPools {
-    consensus: Consensus,
-    writer: Writer,
-    view: LeaderWatch,
-    pools: PoolAccess,
-    credentials: watch::Receiver<CredentialState>,
+    pub consensus: Consensus,
+    pub writer: Writer,
+    pub view: LeaderWatch,
+    pub pools: PoolAccess,
+    pub credentials: watch::Receiver<CredentialState>,
 }
 
 impl XapiPools {
-    pub fn new(
-        consensus: Consensus,
-        writer: Writer,
-        view: LeaderWatch,
-        pools: PoolAccess,
-        credentials: watch::Receiver<CredentialState>,
-    ) -> Self {
-        Self { consensus, writer, view, pools, credentials }
-    }
-
     /// Logs in to a new pool.
     pub async fn addition(
         &self,

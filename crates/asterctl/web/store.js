@@ -55,7 +55,7 @@ async function loadStatus() {
   const status = await get("status");
   for (const alarm of status.alarms) alarm.about = alarm.about.replace(/^replica /, "controller ");
   const silent = status.alarms.filter((it) => it.check === "quorum-critical" && it.what.startsWith("does not answer"));
-  const isLeaderless = status.alarms.some((it) => it.what.startsWith("unknown without a leader"));
+  const isLeaderless = Boolean(status.stale);
   const unchecked = status.alarms.filter((it) => isLeaderless && it.severity === "unknown");
   const quorum = status.alarms.find((it) => it.check === "quorum-critical" && it.about === "cluster");
   const names = (alarms) => alarms.map((it) => it.about).join(", ");

@@ -9,8 +9,6 @@ use serde::Deserialize;
 /// `asterctl cluster status -o json`.
 #[derive(Clone, Debug, Deserialize)]
 pub struct ClusterStatus {
-    pub cluster_id: Option<String>,
-    pub leader: Option<u64>,
     pub replicas: Vec<ReplicaStatus>,
 }
 
@@ -57,7 +55,6 @@ pub struct NetworkStatus {
     pub vni: Option<u32>,
     pub mtu: u16,
     pub root: Option<String>,
-    pub pools: BTreeMap<String, serde_json::Value>,
 }
 
 /// `asterctl pool vif-map VM --to POOL -o json`.
@@ -70,9 +67,13 @@ pub(crate) struct VifMap {
 /// `asterctl topology NETWORK -o json`.
 #[derive(Clone, Debug, Deserialize)]
 pub struct TopologyStatus {
+    pub(crate) network: String,
+    pub(crate) resilience: String,
+    pub(crate) shape: Option<String>,
+    pub(crate) conversion: Option<Conversion>,
     pub root: Option<String>,
     /// The pool that becomes pool-center.
-    next_pool: Option<serde_json::Value>,
+    pub(crate) next_pool: Option<serde_json::Value>,
     pub stars: Vec<StarStatus>,
     pub links: Vec<LinkStatus>,
 }
@@ -85,9 +86,20 @@ pub struct StarStatus {
     /// `pool/host`.
     pub standby: Option<String>,
     /// The host that becomes star-center.
-    next: Option<serde_json::Value>,
+    pub(crate) next: Option<serde_json::Value>,
     /// The previous star-center, while it still carries frames.
-    drain: Option<serde_json::Value>,
+    pub(crate) drain: Option<serde_json::Value>,
+    pub(crate) members: Vec<Member>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub(crate) struct Member {
+    pub(crate) host: String,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub(crate) struct Conversion {
+    pub(crate) stage: String,
 }
 
 impl TopologyStatus {

@@ -3,15 +3,12 @@
 use std::{
     collections::BTreeMap,
     net::UdpSocket,
-    os::fd::AsFd,
     time::{Duration, Instant},
 };
 
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-
 use crate::{
     error::{LabError, Result},
-    probe::{Endpoint, open},
+    probe::{Endpoint, open, readable},
     vm::Vm,
 };
 
@@ -84,10 +81,7 @@ impl BroadcastProbe {
     }
 
     fn read_all(&mut self, at_most: Duration) -> usize {
-        let mut ready: Vec<PollFd<'_>> =
-            self.sockets.iter().map(|(_, socket)| PollFd::new(socket.as_fd(), PollFlags::POLLIN)).collect();
-        let timeout = PollTimeout::try_from(at_most).unwrap_or(PollTimeout::MAX);
-        let _ = poll(&mut ready, timeout); // interrupted or not: everything is read below
+        readable(self.sockets.iter().map(|(_, socket)| socket), at_most);
         let mut arrived = 0;
         let mut buffer = [0; 2048];
         for (name, socket) in &self.sockets {

@@ -2,8 +2,6 @@
 
 use std::{
     collections::BTreeMap,
-    fs,
-    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -13,12 +11,13 @@ use crate::{
     controller::{Controller, HostSessions},
     error::{LabError, Result},
     fabric::Fabric,
+    files,
     host::Host,
     intruder::Intruder,
     lab::{Lab, Listening, introduce_all},
     operator::Operator,
     parallel,
-    pki::{Authority, Identity, Keys, OvsdbTls, XCP_NG_CIPHERS, XCP_NG_PROTOCOLS},
+    pki::{Authority, Identity, Keys},
     sandbox,
     xapi::XapiPool,
 };
@@ -224,10 +223,7 @@ fn start_pools(count: u8, hosts: &BTreeMap<HostName, Host>) -> Result<BTreeMap<u
 /// Writes the key with which this laboratory's controllers encrypt pool passwords.
 fn cluster_key(dir: &Path) -> Result<PathBuf> {
     let file = dir.join("cluster.key");
-    fs::write(&file, "5a".repeat(32))
-        .and_then(|()| fs::set_permissions(&file, fs::Permissions::from_mode(0o600)))
-        .map_err(|source| LabError::io(format!("writing {}", file.display()), source))?;
-    Ok(file)
+    files::write_secret(&file, &"5a".repeat(32)).map(|()| file)
 }
 
 /// Certificates of hosts and controllers for OVSDB over TLS.
@@ -244,12 +240,8 @@ impl OvsdbAuthority {
         Ok(Self { authority, client })
     }
 
-    pub(crate) fn issue(&self, name: HostName) -> Result<OvsdbTls> {
+    pub(crate) fn issue(&self, name: HostName) -> Result<Identity> {
         let names = [format!("{}.host.asterism", name.flat())];
-        Ok(OvsdbTls {
-            identity: self.authority.issue(&name.flat(), &names, &[name.management()])?,
-            ciphers: XCP_NG_CIPHERS.to_owned(),
-            protocols: XCP_NG_PROTOCOLS.to_owned(),
-        })
+        self.authority.issue(&name.flat(), &names, &[name.management()])
     }
 }

@@ -4,7 +4,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs,
     time::Duration,
 };
 
@@ -19,6 +18,7 @@ use crate::{
     builder::LabBuilder,
     controller::Controller,
     error::{LabError, Result},
+    files,
     host::TRANSPORT_BRIDGE,
     lab::Lab,
     wait::until,
@@ -73,8 +73,7 @@ impl Lab {
     pub fn register_xapi_pool(&self, pool: u8) -> Result<()> {
         let (name, url) = (format!("p{pool}"), xapi::url(HostName::new(pool, 1)));
         let password = self.dir.join("xapi-password");
-        fs::write(&password, XAPI_PASSWORD)
-            .map_err(|source| LabError::io(format!("writing {}", password.display()), source))?;
+        files::write(&password, XAPI_PASSWORD)?;
         let (password, user) = (password.display().to_string(), XAPI_USER);
         let words = ["pool", "add", &name, "--xapi", &url, "--user", user, "--password-file", &password];
         self.asterctl_ok(&[words.as_slice(), &["--trust-on-first-use", "--wait", "committed"]].concat())?;
@@ -267,14 +266,12 @@ impl Lab {
     /// # Errors
     /// When a host's database does not answer.
     pub fn fences(&self) -> Result<BTreeMap<HostName, Fence>> {
-        let fences = self
-            .running_hosts()
-            .map(|host| Ok((host.name(), host.vsctl().fence()?.as_deref().and_then(Fence::parse))));
-        let fences = fences.filter_map(|pair: Result<_>| match pair {
-            Ok((name, fence)) => fence.map(|fence| Ok((name, fence))),
-            Err(error) => Some(Err(error)),
-        });
-        fences.collect()
+        let mut fences = BTreeMap::new();
+        for host in self.running_hosts() {
+            let fence = host.vsctl().fence()?.as_deref().and_then(Fence::parse);
+            fences.extend(fence.map(|fence| (host.name(), fence)));
+        }
+        Ok(fences)
     }
 
     /// Waits until a new leader has claimed every running host in `before`, which raises the fence's epoch.

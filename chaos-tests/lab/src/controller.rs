@@ -3,7 +3,6 @@
 //! Its directory holds data, configuration, certificate and log, and survives a restart.
 
 use std::{
-    fs,
     net::{Ipv4Addr, SocketAddrV4},
     path::{Path, PathBuf},
     process::{Command, ExitStatus},
@@ -15,14 +14,16 @@ use nix::sys::signal::Signal;
 use crate::{
     address::{self, CONTROLLER_PORT},
     binaries,
-    cpu_quota::CpuQuota,
+    cpu_quota::throttle,
     daemon::Daemon,
     error::{LabError, Result},
     fabric::{Fabric, Underlay},
+    files,
     netns::Netns,
     pki::{Authority, Identity},
     process::{cpu_time, resident_kib},
     tool::Tool,
+    worker::Worker,
 };
 
 /// Time for a replica to transfer leadership and exit.
@@ -97,16 +98,14 @@ impl Controller {
         settings: &str,
     ) -> Result<Self> {
         let data = dir.join(DATA);
-        fs::create_dir_all(&data)
-            .map_err(|source| LabError::io(format!("creating {}", data.display()), source))?;
+        files::create_dir(&data)?;
         let netns = Netns::create(&format!("c{node}"))?;
         let address = address::controller(node);
         fabric.attach(&netns, Underlay::Management, "eth0", address)?;
         let identity = issue(node, authority)?;
         let config = format!("{}{settings}", config_text(node, &data, address, &identity, hosts));
         let file = dir.join("asterismd.toml");
-        fs::write(&file, config)
-            .map_err(|source| LabError::io(format!("writing {}", file.display()), source))?;
+        files::write(&file, &config)?;
         Ok(Self {
             node,
             netns,
@@ -149,16 +148,7 @@ impl Controller {
         let confirmed = is_confirmed.then_some("--yes");
         let words: Vec<&str> = ["recover", "--config", &config].into_iter().chain(confirmed).collect();
         let tool = Tool::new(self.program()?).args(&words).inside(&self.netns).deadline(STOP_DEADLINE);
-        let output = tool.output(format!("asterismd {}", words.join(" ")))?;
-        if output.status.success() {
-            return Ok(output.stderr);
-        }
-        Err(LabError::Command {
-            doing: format!("recovering c{}", self.node),
-            command: format!("asterismd {}", words.join(" ")),
-            status: output.status.to_string(),
-            stderr: output.stderr.trim().to_owned(),
-        })
+        Ok(tool.succeed(format!("recovering c{}", self.node))?.stderr)
     }
 
     /// The replica's working directory, which holds its files.
@@ -259,12 +249,12 @@ impl Controller {
         Ok(())
     }
 
-    /// Limits the process to `share` percent of every 100 ms until the quota is dropped.
+    /// Limits the process to `share` percent of every 100 ms until the worker is dropped.
     ///
     /// # Errors
     /// When it is not running.
-    pub fn cpu_quota(&mut self, share: u32) -> Result<CpuQuota> {
-        Ok(CpuQuota::of(self.running_daemon()?.pid(), share))
+    pub fn cpu_quota(&mut self, share: u32) -> Result<Worker> {
+        throttle(self.running_daemon()?.pid(), share)
     }
 
     /// SIGTERM, and waits until it has ended.
@@ -296,7 +286,7 @@ impl Controller {
         if self.state() == ControllerState::Stopped {
             return Err(self.wrong_state("start it first"));
         }
-        self.daemon.as_mut().ok_or_else(|| unreachable_stopped(self.node))
+        Ok(self.daemon.as_mut().expect("only a stopped controller has no process"))
     }
 
     fn wrong_state(&mut self, hint: &'static str) -> LabError {
@@ -309,14 +299,6 @@ impl Controller {
 fn issue(node: u8, authority: &Authority) -> Result<Identity> {
     let names = ["controller.asterism".to_owned(), format!("node-{node}.asterism")];
     authority.issue(&format!("node-{node}"), &names, &[address::controller(node)])
-}
-
-fn unreachable_stopped(node: u8) -> LabError {
-    LabError::WrongState {
-        what: format!("controller c{node}"),
-        state: "Stopped".into(),
-        hint: "start it first",
-    }
 }
 
 fn config_text(

@@ -1,57 +1,31 @@
 //! Throttles a process like a container's CPU quota: it runs for only a part of every 100 ms.
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    thread::{self, JoinHandle},
-    time::Duration,
-};
+use std::{thread, time::Duration};
 
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
 };
 
+use crate::{error::Result, worker::Worker};
+
 /// The default period of the cgroup setting `cpu.max`.
 const PERIOD: Duration = Duration::from_millis(100);
 
-/// Throttles a process until dropped.
-#[derive(Debug)]
-pub struct CpuQuota {
-    is_over: Arc<AtomicBool>,
-    throttler: Option<JoinHandle<()>>,
-}
-
-impl CpuQuota {
-    /// Lets a process run for `share` percent of the time.
-    pub(crate) fn of(pid: u32, share: u32) -> Self {
-        let is_over = Arc::new(AtomicBool::new(false));
-        let (asked, pid) = (is_over.clone(), Pid::from_raw(pid.cast_signed()));
-        let runs = PERIOD * share.min(100) / 100;
-        let throttler = thread::spawn(move || {
-            // The loop ends when the process exits.
-            while kill(pid, Signal::SIGSTOP).is_ok() {
-                thread::sleep(PERIOD.saturating_sub(runs));
-                if kill(pid, Signal::SIGCONT).is_err() || asked.load(Ordering::Relaxed) {
-                    return;
-                }
-                thread::sleep(runs);
+/// Lets a process run for `share` percent of the time, until the worker is dropped.
+pub(crate) fn throttle(pid: u32, share: u32) -> Result<Worker> {
+    let pid = Pid::from_raw(pid.cast_signed());
+    let runs = PERIOD * share.min(100) / 100;
+    Worker::start("throttler", move |ending| {
+        // The loop ends when the process exits.
+        while kill(pid, Signal::SIGSTOP).is_ok() {
+            thread::sleep(PERIOD.saturating_sub(runs));
+            if kill(pid, Signal::SIGCONT).is_err() || ending.is_requested() {
+                return;
             }
-        });
-        Self { is_over, throttler: Some(throttler) }
-    }
-}
-
-impl Drop for CpuQuota {
-    fn drop(&mut self) {
-        self.is_over.store(true, Ordering::Relaxed);
-        if let Some(throttler) = self.throttler.take() {
-            // The thread returns no result.
-            drop(throttler.join());
+            thread::sleep(runs);
         }
-    }
+    })
 }
 
 #[cfg(test)]
@@ -64,7 +38,7 @@ mod tests {
     #[test]
     fn a_busy_process_gets_its_share_and_goes_on_afterwards() {
         let mut busy = Command::new("sh").args(["-c", "while :; do :; done"]).spawn().unwrap();
-        let cpu_quota = CpuQuota::of(busy.id(), 20);
+        let cpu_quota = throttle(busy.id(), 20).unwrap();
         thread::sleep(Duration::from_secs(1));
         drop(cpu_quota);
         let throttled = cpu_time(busy.id());

@@ -94,14 +94,10 @@ impl Daemon {
 
     /// The last lines of its log, for error messages.
     pub fn log_tail(&self, lines: usize) -> String {
-        tail(&self.log, lines)
+        let text = std::fs::read_to_string(&self.log).unwrap_or_default();
+        let all: Vec<_> = text.lines().collect();
+        all[all.len().saturating_sub(lines)..].join("\n")
     }
-}
-
-fn tail(file: &Path, lines: usize) -> String {
-    let text = std::fs::read_to_string(file).unwrap_or_default();
-    let all: Vec<_> = text.lines().collect();
-    all[all.len().saturating_sub(lines)..].join("\n")
 }
 
 impl Drop for Daemon {

@@ -4,11 +4,11 @@
 //! fail alone. A node's *port* is the fabric's end of its link. The fabric also injects faults: it takes
 //! links down, or drops frames in one direction or between two nodes while the links stay up.
 
-use std::{collections::BTreeSet, fmt, net::Ipv4Addr, str::FromStr};
+use std::{collections::BTreeSet, fmt, net::Ipv4Addr};
 
 use crate::{
     address::{PREFIX, mac_of},
-    error::{LabError, Result},
+    error::Result,
     netns::Netns,
     tool::Tool,
 };
@@ -53,21 +53,6 @@ impl fmt::Display for Underlay {
             Self::Management => "management",
             Self::Site => "vlan",
         })
-    }
-}
-
-impl FromStr for Underlay {
-    type Err = LabError;
-
-    fn from_str(text: &str) -> Result<Self> {
-        match text {
-            "transport" => Ok(Self::Transport),
-            "management" => Ok(Self::Management),
-            "vlan" => Ok(Self::Site),
-            _ => Err(LabError::Invalid {
-                what: format!("invalid underlay {text}: expected transport, management or vlan"),
-            }),
-        }
     }
 }
 
@@ -202,14 +187,6 @@ impl Fabric {
     pub fn lose(&mut self, loss: Loss) -> Result<()> {
         self.losses.insert(loss);
         self.apply_losses()
-    }
-
-    /// Removes the rules that drop frames from `node`, or all frames to it.
-    ///
-    /// # Errors
-    /// When nftables fails.
-    pub fn stop_losing(&mut self, node: &str) -> Result<()> {
-        self.end_losses(|loss| loss.touches(node))
     }
 
     /// Removes the drop rules that `which` selects.

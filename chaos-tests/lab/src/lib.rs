@@ -20,6 +20,7 @@ mod cpu_quota;
 mod daemon;
 mod error;
 mod fabric;
+pub mod files;
 mod host;
 mod intruder;
 mod lab;
@@ -33,16 +34,15 @@ mod process;
 pub mod rows;
 pub mod sandbox;
 pub mod scenario;
+pub mod table;
 mod tool;
 mod vm;
 pub mod wait;
 mod web;
+mod worker;
 mod xapi;
 
-pub use address::{
-    CONTROLLER_PORT, HOSTS_MAX, HostName, INTRUDER, OPERATOR, OVSDB_PORT, POOLS_MAX,
-    controller as controller_address, mac_of,
-};
+pub use address::{HostName, INTRUDER, controller as controller_address, mac_of};
 pub use answers::{
     ClusterStatus, Fence, Holder, HostStatus, LinkStatus, NetworkStatus, ReplicaState, ReplicaStatus,
     StarStatus, TopologyStatus,
@@ -52,7 +52,6 @@ pub use broadcast_probe::{BROADCAST_PORT, BroadcastProbe, Received};
 pub use builder::LabBuilder;
 pub use cluster::TRANSPORT;
 pub use controller::{Controller, ControllerState, HostSessions};
-pub use cpu_quota::CpuQuota;
 pub use daemon::Daemon;
 pub use error::{LabError, Result};
 pub use fabric::{Fabric, Loss, Underlay};
@@ -61,8 +60,9 @@ pub use intruder::{Intruder, broadcast_frame, send_vxlan_from};
 pub use lab::{AllRows, Lab, OFFICE};
 pub use netns::Netns;
 pub use operator::Operator;
-pub use pki::{Authority, Identity, Keys, OvsdbTls, XCP_NG_CIPHERS, XCP_NG_PROTOCOLS};
+pub use pki::{Authority, Identity, Keys};
 pub use tool::{Output, Tool};
 pub use vm::{Cidr, MTU_DEFAULT, Vm, VmSpec};
 pub use web::{Browser, WebServer};
+pub use worker::{Ending, Worker};
 pub use xapi::{XAPI_PASSWORD, XAPI_USER, XapiPool};

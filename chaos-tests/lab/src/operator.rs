@@ -8,11 +8,11 @@ use asterism_pki::Subject;
 use crate::{
     address::OPERATOR,
     binaries,
-    error::{LabError, Result},
+    error::Result,
     fabric::{Fabric, Underlay},
     netns::Netns,
     pki::{Authority, Identity},
-    tool::{Output, Tool},
+    tool::Tool,
 };
 
 /// Timeout of one `asterctl` run; slightly longer than that of its `--wait`.
@@ -47,32 +47,10 @@ impl Operator {
         &self.identity
     }
 
-    /// Runs `asterctl` with these arguments against these endpoints, whatever its exit code.
-    ///
-    /// # Errors
-    /// When the program is not built, or does not end within 90 s.
-    pub fn asterctl(&self, endpoints: &[SocketAddrV4], args: &[&str]) -> Result<Output> {
-        let tool = Tool::new(binaries::find("asterctl")?).args(args).inside(&self.netns).deadline(DEADLINE);
-        let tool =
-            self.environment(endpoints).into_iter().fold(tool, |tool, (key, value)| tool.env(key, value));
-        tool.output(format!("asterctl {}", args.join(" ")))
-    }
-
-    /// Runs `asterctl` and returns its standard output. A non-zero exit code is an error.
-    ///
-    /// # Errors
-    /// As [`Self::asterctl`], and [`LabError::Command`] with the standard error output.
-    pub fn asterctl_ok(&self, endpoints: &[SocketAddrV4], args: &[&str]) -> Result<String> {
-        let output = self.asterctl(endpoints, args)?;
-        if output.status.success() {
-            return Ok(output.stdout);
-        }
-        Err(LabError::Command {
-            doing: "asking the controllers".into(),
-            command: format!("asterctl {}", args.join(" ")),
-            status: output.status.to_string(),
-            stderr: output.stderr.trim().to_owned(),
-        })
+    /// `asterctl` against these endpoints, with a deadline.
+    pub(crate) fn asterctl(&self, endpoints: &[SocketAddrV4]) -> Result<Tool> {
+        let tool = Tool::new(binaries::find("asterctl")?).inside(&self.netns).deadline(DEADLINE);
+        Ok(tool.envs(self.environment(endpoints)))
     }
 
     /// The environment in which `asterctl` needs no flags.

@@ -3,20 +3,16 @@
 //! Keys are generated at each start and stay on the sandbox's tmpfs, so none outlives a run.
 
 use std::{
-    fs,
     net::Ipv4Addr,
-    os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
 };
 
 use asterism_pki::{PkiError, Subject};
 
-use crate::error::{LabError, Result};
-
-/// Ciphers with which XCP-ng 8.3 starts its ovsdb-server: static RSA throughout.
-pub const XCP_NG_CIPHERS: &str = "AES256-SHA256:AES256-SHA:AES128-GCM-SHA256:AES128-SHA256:AES128-SHA";
-/// The only protocol that XCP-ng 8.3 offers.
-pub const XCP_NG_PROTOCOLS: &str = "TLSv1.2";
+use crate::{
+    error::{LabError, Result},
+    files,
+};
 
 /// Files of one identity, PEM.
 #[derive(Clone, Debug)]
@@ -24,39 +20,6 @@ pub struct Identity {
     pub ca: PathBuf,
     pub cert: PathBuf,
     pub key: PathBuf,
-}
-
-/// How an ovsdb-server speaks TLS.
-#[derive(Clone, Debug)]
-pub struct OvsdbTls {
-    pub identity: Identity,
-    pub ciphers: String,
-    pub protocols: String,
-}
-
-impl OvsdbTls {
-    /// Options that take the file names from the table `SSL`, as on XCP-ng.
-    pub(crate) fn options_from_database(&self) -> [String; 5] {
-        let column = |option: &str, column: &str| format!("--{option}=db:Open_vSwitch,SSL,{column}");
-        [
-            column("private-key", "private_key"),
-            column("certificate", "certificate"),
-            column("ca-cert", "ca_cert"),
-            format!("--ssl-protocols={}", self.protocols),
-            format!("--ssl-ciphers={}", self.ciphers),
-        ]
-    }
-
-    pub(crate) fn server_options(&self) -> [String; 5] {
-        let file = |path: &Path| path.display().to_string();
-        [
-            format!("--private-key={}", file(&self.identity.key)),
-            format!("--certificate={}", file(&self.identity.cert)),
-            format!("--ca-cert={}", file(&self.identity.ca)),
-            format!("--ssl-protocols={}", self.protocols),
-            format!("--ssl-ciphers={}", self.ciphers),
-        ]
-    }
 }
 
 /// A certificate authority with its files in one directory.
@@ -81,11 +44,10 @@ impl Authority {
     /// # Errors
     /// When keys cannot be created or files not be written.
     pub fn create(dir: &Path, name: &str, keys: Keys) -> Result<Self> {
-        fs::create_dir_all(dir)
-            .map_err(|source| LabError::io(format!("creating {}", dir.display()), source))?;
+        files::create_dir(dir)?;
         let authority = asterism_pki::Authority::create_timeless(name, keys.kind())
             .map_err(failed("creating the authority"))?;
-        write(&dir.join("ca.pem"), authority.certificate_pem())?;
+        files::write(&dir.join("ca.pem"), authority.certificate_pem())?;
         Ok(Self { dir: dir.to_owned(), authority, keys })
     }
 
@@ -114,10 +76,8 @@ impl Authority {
             cert: self.dir.join(format!("{file}.pem")),
             key: self.dir.join(format!("{file}.key")),
         };
-        write(&identity.cert, &issued.certificate_pem)?;
-        write(&identity.key, &issued.key_pem)?;
-        fs::set_permissions(&identity.key, fs::Permissions::from_mode(0o600))
-            .map_err(|source| LabError::io(format!("closing {}", identity.key.display()), source))?;
+        files::write(&identity.cert, &issued.certificate_pem)?;
+        files::write_secret(&identity.key, &issued.key_pem)?;
         Ok(identity)
     }
 }
@@ -140,8 +100,4 @@ impl Keys {
 fn failed(doing: &str) -> impl FnOnce(PkiError) -> LabError {
     let doing = doing.to_owned();
     move |source| LabError::Certificate { doing, source: Box::new(source) }
-}
-
-fn write(path: &Path, text: &str) -> Result<()> {
-    fs::write(path, text).map_err(|source| LabError::io(format!("writing {}", path.display()), source))
 }

@@ -30,8 +30,7 @@ pub struct Output {
 impl Output {
     /// Exit code; 128 + signal when it was killed by one, as shells count.
     pub fn code(&self) -> i32 {
-        use std::os::unix::process::ExitStatusExt;
-        self.status.code().or_else(|| self.status.signal().map(|signal| 128 + signal)).unwrap_or(255)
+        crate::sandbox::exit_code(self.status)
     }
 }
 
@@ -68,6 +67,12 @@ impl Tool {
     }
 
     #[must_use]
+    pub fn envs(mut self, variables: Vec<(&str, String)>) -> Self {
+        self.command.envs(variables);
+        self
+    }
+
+    #[must_use]
     pub fn current_dir(mut self, dir: &Path) -> Self {
         self.command.current_dir(dir);
         self
@@ -98,11 +103,16 @@ impl Tool {
     /// # Errors
     /// [`LabError::Command`] when it fails, [`LabError::CommandDeadline`] when it takes too long.
     pub fn run(self, doing: impl Into<String>) -> Result<String> {
+        Ok(self.succeed(doing)?.stdout)
+    }
+
+    /// Like [`Self::run`], with all output.
+    pub(crate) fn succeed(self, doing: impl Into<String>) -> Result<Output> {
         let doing = doing.into();
         let command = describe(&self.command);
         let output = self.output(doing.clone())?;
         if output.status.success() {
-            return Ok(output.stdout);
+            return Ok(output);
         }
         Err(LabError::Command {
             doing,

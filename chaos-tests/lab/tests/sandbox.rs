@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
 
-use asterism_lab::sandbox::{OPEN_VSWITCH, cannot_run};
+use asterism_lab::sandbox::{OPEN_VSWITCH, can_run, cannot_run};
 use asterism_lab::wait::until;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, geteuid};
@@ -17,15 +17,6 @@ const LAB: &str = env!("CARGO_BIN_EXE_asterism-lab");
 const OVS: [&str; 7] =
     ["ovsdb-server", "ovs-vswitchd", "ovsdb-tool", "ovsdb-client", "ovs-vsctl", "ovs-appctl", "ovs-ofctl"];
 const SOON: Duration = Duration::from_secs(10);
-
-fn possible() -> bool {
-    let problems: Vec<_> =
-        asterism_lab::sandbox::check().into_iter().filter_map(|finding| finding.problem).collect();
-    if !problems.is_empty() {
-        cannot_run("a test of the sandbox", &problems.join("\n"));
-    }
-    problems.is_empty()
-}
 
 /// Starts a sandbox with two sleeping processes in it, one of them orphaned; `mark` is in their command
 /// lines.
@@ -64,7 +55,7 @@ fn wait_until_gone(mark: &str) {
 
 #[test]
 fn nothing_outlives_a_sandbox_whose_outer_process_is_killed() {
-    if !possible() {
+    if !can_run() {
         return;
     }
     let mut child = sleeping("mark-of-the-killed");
@@ -75,7 +66,7 @@ fn nothing_outlives_a_sandbox_whose_outer_process_is_killed() {
 
 #[test]
 fn ctrl_c_ends_everything_and_is_reported_as_such() {
-    if !possible() {
+    if !can_run() {
         return;
     }
     let mut child = sleeping("mark-of-the-interrupted");
@@ -87,7 +78,7 @@ fn ctrl_c_ends_everything_and_is_reported_as_such() {
 
 #[test]
 fn the_exit_code_of_the_program_inside_comes_out() {
-    if !possible() {
+    if !can_run() {
         return;
     }
     let status =
@@ -97,7 +88,7 @@ fn the_exit_code_of_the_program_inside_comes_out() {
 
 #[test]
 fn the_network_and_processes_of_the_machine_are_out_of_sight() {
-    if !possible() {
+    if !can_run() {
         return;
     }
     let seen = "ip -o link | wc -l; ls -d /proc/[0-9]* | wc -l; ls /run";
@@ -132,7 +123,7 @@ fn install_into(dir: &Path) {
 
 #[test]
 fn the_open_vswitch_of_a_directory_takes_the_place_of_the_machines() {
-    if !possible() {
+    if !can_run() {
         return;
     }
     let dir = tempfile::tempdir().unwrap();

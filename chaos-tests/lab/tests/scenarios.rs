@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use asterism_lab::scenario::{self, RunOptions, Scenario};
-use asterism_lab::{LabError, Result, end_to_end};
+use asterism_lab::{LabError, Result, end_to_end, files};
 
 /// Probes cause most of the switches' load. The promised gaps are multiples of this interval.
 const PROBE_INTERVAL: Duration = Duration::from_millis(50);
@@ -79,8 +79,7 @@ fn holds(name: &str) -> Result<()> {
 
 fn read(name: &str) -> Result<Scenario> {
     let file = directory().join(format!("{name}.txt"));
-    let text = fs::read_to_string(&file)
-        .map_err(|source| LabError::io(format!("reading {}", file.display()), source))?;
+    let text = files::read(&file)?;
     scenario::parse(name, &text).map_err(|what| LabError::Invalid { what })
 }
 

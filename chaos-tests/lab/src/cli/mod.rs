@@ -3,7 +3,6 @@
 mod demo;
 mod exec;
 mod internal;
-mod probe;
 mod remote;
 mod scale;
 mod scenario;
@@ -81,31 +80,8 @@ enum Command {
     Web,
     /// Show the end of a controller's or host's log
     Logs(exec::Logs),
-    /// Add or move VMs
-    #[command(subcommand)]
-    Vm(remote::VmCommand),
-    /// Probe pairs of VMs and report packet loss and gaps
-    Probe(probe::ProbeCommand),
-    /// Disconnect a link of a host (both ends go down), or isolate a controller
-    Cut(remote::Cable),
-    /// Reconnect a host or controller
-    Restore(remote::Cable),
-    /// Pause a host's daemons or a controller (SIGSTOP)
-    Freeze(remote::Freeze),
-    /// Resume a frozen host or controller (SIGCONT)
-    Thaw(remote::Node),
-    /// Kill a controller or a host's daemons (SIGKILL); a host also loses both links
-    Kill(remote::Node),
-    /// Start a killed host or controller with its existing data
-    Start(remote::Node),
-    /// Reboot a host with an empty OVSDB, and reattach its VMs when their bridges are back
-    Reboot(remote::Node),
-    /// Add a host to a pool
-    AddHost(remote::AddHost),
-    /// Show a host's OVSDB rows, without counters and status
-    Rows(remote::Node),
-    /// Stop the laboratory
-    Down,
+    #[command(flatten)]
+    Remote(remote::Action),
     /// Run the demo: inject failures and measure their effect on VM traffic
     Demo(demo::Demo),
     /// Run scenario files, each in a new laboratory, and check their promises
@@ -132,34 +108,22 @@ pub(crate) fn run() -> Result<ExitCode> {
         return reexec_with(&dir);
     }
     let lab = cli.lab.as_str();
-    let request = match cli.command {
-        Command::Check => return Ok(check()),
-        Command::Up(up) => return up.run(lab),
-        Command::Demo(demo) => return demo.run(),
-        Command::Scenario(scenario) => return scenario.run(),
-        Command::Upgrade(upgrade) => return upgrade.run(),
-        Command::Scale(scale) => return scale.run(),
-        Command::Shapes(shapes) => return shapes.run(),
-        Command::Internal(internal) => return internal.run(),
-        Command::Exec(exec) => return exec.run(lab),
-        Command::Ctl(ctl) => return ctl.run(lab),
-        Command::Web => return web::run(lab),
-        Command::Logs(logs) => return logs.run(lab),
-        Command::Status => wire::Request::Status,
-        Command::Vm(vm) => vm.request(),
-        Command::Probe(probe) => probe.request(),
-        Command::Cut(cable) => cable.request(true),
-        Command::Restore(cable) => cable.request(false),
-        Command::Freeze(freeze) => freeze.request(),
-        Command::Thaw(node) => wire::Request::Thaw { node: node.node },
-        Command::Kill(node) => wire::Request::Kill { node: node.node },
-        Command::Start(node) => wire::Request::Start { node: node.node },
-        Command::Reboot(node) => wire::Request::Reboot { node: node.node },
-        Command::AddHost(host) => host.request(),
-        Command::Rows(node) => wire::Request::Rows { node: node.node },
-        Command::Down => wire::Request::Down,
-    };
-    remote::ask_and_print(lab, &request)
+    match cli.command {
+        Command::Check => Ok(check()),
+        Command::Up(up) => up.run(lab),
+        Command::Demo(demo) => demo.run(),
+        Command::Scenario(scenario) => scenario.run(),
+        Command::Upgrade(upgrade) => upgrade.run(),
+        Command::Scale(scale) => scale.run(),
+        Command::Shapes(shapes) => shapes.run(),
+        Command::Internal(internal) => internal.run(),
+        Command::Exec(exec) => exec.run(lab),
+        Command::Ctl(ctl) => ctl.run(lab),
+        Command::Web => web::run(lab),
+        Command::Logs(logs) => logs.run(lab),
+        Command::Status => remote::ask_and_print(lab, &wire::Request::Status),
+        Command::Remote(action) => remote::ask_and_print(lab, &wire::Request::Act(action)),
+    }
 }
 
 /// Re-executes this program with the directory in its environment, which sandboxes and scenario runs inherit.

@@ -10,10 +10,16 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail};
-use asterism_lab::{BridgeRef, Daemons, HostName, Lab, LabError, Underlay, VmSpec, probe::ProbePlan, wait};
+use asterism_lab::{
+    BridgeRef, Controller, Daemons, HostName, Lab, LabError, Underlay, VmSpec, probe::ProbePlan, wait,
+};
 use nix::sys::socket::{getsockopt, sockopt::PeerCredentials};
 
-use super::wire::{self, Answer, Location, Request};
+use super::{
+    remote::{Action, Cable, Link, Node, ProbeCommand, VmCommand},
+    wire::{self, Answer, Location, Request},
+};
+
 /// A laboratory that several terminals work on.
 pub(super) struct Server {
     lab: Mutex<Lab>,
@@ -42,7 +48,7 @@ impl Server {
             return;
         }
         let answer = wire::receive(stream).and_then(|request| {
-            let ends = matches!(request, Request::Down);
+            let ends = matches!(request, Request::Act(Action::Down));
             let answer = self.answer(request)?;
             Ok((answer, ends))
         });
@@ -59,49 +65,57 @@ impl Server {
     }
 
     fn answer(&self, request: Request) -> Result<Answer> {
-        let text = match request {
-            Request::Status => self.status()?,
-            Request::Locate { node } => return self.locate(&node).map(Answer::Located),
-            Request::AddVm { name, host, network, bridge, address, mtu } => {
-                self.add_vm(name, &host, network, bridge, &address, mtu)?
+        match request {
+            Request::Status => self.status().map(Answer::Text),
+            Request::Locate { node } => self.locate(&node).map(Answer::Located),
+            Request::Act(action) => self.act(action).map(Answer::Text),
+        }
+    }
+
+    fn act(&self, action: Action) -> Result<String> {
+        Ok(match action {
+            Action::Vm(VmCommand::Add { name, host, network, bridge, address, mtu }) => {
+                let mut lab = self.lab();
+                let bridge = match bridge {
+                    Some(bridge) => BridgeRef::Named(bridge),
+                    None => BridgeRef::OfNetwork(lab.network(&network)?.id),
+                };
+                let text = format!("{name} runs on {host}");
+                let (host, cidr) = (host.parse()?, address.parse()?);
+                lab.add_vm(VmSpec { name, host, network, bridge, cidr, mtu })?;
+                text
             }
-            Request::MoveVm { name, host } => {
+            Action::Vm(VmCommand::Move { name, host }) => {
                 self.lab().move_vm(&name, host.parse()?)?;
                 format!("{name} is on {host}")
             }
-            Request::Probe { seconds, interval_ms, ring, pairs } => {
-                self.probe(seconds, interval_ms, ring, &pairs)?
-            }
-            Request::Cable { node, link, pulled } => self.cable(&node, &link, pulled)?,
-            Request::Freeze { node, ovsdb_only } => {
+            Action::Probe(probe) => self.probe(probe)?,
+            Action::Cut(cable) => self.cable(cable, true)?,
+            Action::Restore(cable) => self.cable(cable, false)?,
+            Action::Freeze { node, ovsdb_only } => {
                 let which = if ovsdb_only { Daemons::Ovsdb } else { Daemons::Both };
-                self.each(
-                    &node,
-                    |lab, host| lab.freeze(host, which),
-                    |lab, node| lab.controller_mut(node)?.pause(),
-                )?;
+                self.each(&node, |lab, host| lab.freeze(host, which), Controller::pause)?;
                 format!("{node} is frozen")
             }
-            Request::Thaw { node } => {
-                self.each(&node, Lab::thaw, |lab, node| lab.controller_mut(node)?.resume())?;
+            Action::Thaw(Node { node }) => {
+                self.each(&node, Lab::thaw, Controller::resume)?;
                 format!("{node} resumed")
             }
-            Request::Kill { node } => {
-                self.each(&node, Lab::kill_host, |lab, node| lab.controller_mut(node)?.kill())?;
+            Action::Kill(Node { node }) => {
+                self.each(&node, Lab::kill_host, Controller::kill)?;
                 format!("{node} killed")
             }
-            Request::Start { node } => {
-                self.each(&node, Lab::revive_host, |lab, node| lab.controller_mut(node)?.start())?;
+            Action::Start(Node { node }) => {
+                self.each(&node, Lab::revive_host, Controller::start)?;
                 format!("{node} is running")
             }
-            Request::Reboot { node } => self.reboot(&node)?,
-            Request::AddHost { pool, mute, register } => self.add_host(&pool, mute, register)?,
-            Request::Rows { node } => {
+            Action::Reboot(Node { node }) => self.reboot(&node)?,
+            Action::AddHost { pool, mute, unregistered } => self.add_host(&pool, mute, !unregistered)?,
+            Action::Rows(Node { node }) => {
                 serde_json::to_string_pretty(&self.lab().host(node.parse()?)?.rows()?.tables)?
             }
-            Request::Down => "laboratory stopped".into(),
-        };
-        Ok(Answer::Text(text))
+            Action::Down => "laboratory stopped".into(),
+        })
     }
 
     fn status(&self) -> Result<String> {
@@ -134,14 +148,12 @@ impl Server {
                 spec.cidr
             )?;
         }
-        let nodes: Vec<u8> = lab.controllers().map(asterism_lab::Controller::node).collect();
-        if !nodes.is_empty() {
+        if lab.controllers().next().is_some() {
             writeln!(text, "\n{:<12} {:<10} ENDPOINT", "CONTROLLER", "STATE")?;
         }
-        for node in nodes {
-            let controller = lab.controller_mut(node)?;
+        for controller in lab.controllers_mut() {
             let state = format!("{:?}", controller.state());
-            writeln!(text, "{:<12} {state:<10} {}", format!("c{node}"), controller.endpoint())?;
+            writeln!(text, "c{:<11} {state:<10} {}", controller.node(), controller.endpoint())?;
         }
         Ok(text.trim_end().to_owned())
     }
@@ -167,39 +179,13 @@ impl Server {
         })
     }
 
-    fn add_vm(
-        &self,
-        name: String,
-        host: &str,
-        network: String,
-        bridge: Option<String>,
-        address: &str,
-        mtu: u16,
-    ) -> Result<String> {
-        let mut lab = self.lab();
-        let bridge = match bridge {
-            Some(bridge) => BridgeRef::Named(bridge),
-            None => BridgeRef::OfNetwork(lab.network(&network)?.id),
-        };
-        let spec =
-            VmSpec { name: name.clone(), host: host.parse()?, network, bridge, cidr: address.parse()?, mtu };
-        lab.add_vm(spec)?;
-        Ok(format!("{name} runs on {host}"))
-    }
-
-    fn probe(
-        &self,
-        seconds: f64,
-        interval_ms: u64,
-        ring: bool,
-        pairs: &[(String, String)],
-    ) -> Result<String> {
+    fn probe(&self, ProbeCommand { seconds, interval_ms, pair, ring }: ProbeCommand) -> Result<String> {
         let interval = Duration::from_millis(interval_ms);
         let length = Duration::try_from_secs_f64(seconds).ok().filter(|length| length.as_secs() < 3600);
         let length = length.with_context(|| format!("--seconds {seconds}: expected 0 to 3600"))?;
         let probe = {
             let lab = self.lab();
-            let plan = match (pairs, ring) {
+            let plan = match (pair.as_slice(), ring) {
                 ([], true) => ProbePlan::new().ring(lab.vms(), interval),
                 ([], false) => ProbePlan::new().all_pairs(lab.vms(), interval),
                 (pairs, _) => {
@@ -213,24 +199,26 @@ impl Server {
         };
         let start = probe.mark();
         // The lock is not held here, so other commands can inject faults during the probe.
-        drop(wait::until("the end of the probing", length, || Err::<(), _>(String::new())));
+        wait::pause(length);
         Ok(probe.report(start).to_string())
     }
 
-    fn cable(&self, node: &str, link: &str, pulled: bool) -> Result<String> {
-        let underlays = match link {
-            "both" => Underlay::BOTH.to_vec(),
-            one => vec![one.parse()?],
+    fn cable(&self, Cable { node, link }: Cable, pulled: bool) -> Result<String> {
+        let underlays: &[Underlay] = match link {
+            Link::Transport => &[Underlay::Transport],
+            Link::Management => &[Underlay::Management],
+            Link::Vlan => &[Underlay::Site],
+            Link::Both => &Underlay::BOTH,
         };
-        let of_host = |lab: &mut Lab, host: HostName| {
-            underlays.iter().try_for_each(|underlay| {
-                if pulled { lab.cut(host, *underlay) } else { lab.restore(host, *underlay) }
-            })
-        };
-        let of_controller = |lab: &mut Lab, number: u8| {
-            if pulled { lab.isolate_controller(number) } else { lab.rejoin_controller(number) }
-        };
-        self.each(node, of_host, of_controller)?;
+        let mut lab = self.lab();
+        match (controller_number(&node), pulled) {
+            (Some(number), true) => lab.isolate_controller(number)?,
+            (Some(number), false) => lab.rejoin_controller(number)?,
+            (None, true) => underlays.iter().try_for_each(|underlay| lab.cut(node.parse()?, *underlay))?,
+            (None, false) => {
+                underlays.iter().try_for_each(|underlay| lab.restore(node.parse()?, *underlay))?
+            }
+        }
         Ok(format!("{node}: {}", if pulled { "cut" } else { "restored" }))
     }
 
@@ -259,11 +247,11 @@ impl Server {
         &self,
         node: &str,
         host: impl FnOnce(&mut Lab, HostName) -> Result<(), LabError>,
-        controller: impl FnOnce(&mut Lab, u8) -> Result<(), LabError>,
+        controller: impl FnOnce(&mut Controller) -> Result<(), LabError>,
     ) -> Result<()> {
         let mut lab = self.lab();
         match controller_number(node) {
-            Some(number) => controller(&mut lab, number)?,
+            Some(number) => controller(lab.controller_mut(number)?)?,
             None => host(&mut lab, node.parse()?)?,
         }
         Ok(())

@@ -16,6 +16,8 @@ use asterism_lab::sandbox::SandboxError;
 use nix::unistd::getuid;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
+use super::remote::Action;
+
 /// A request to a running laboratory.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Request {
@@ -24,54 +26,7 @@ pub(crate) enum Request {
     Locate {
         node: String,
     },
-    AddVm {
-        name: String,
-        host: String,
-        network: String,
-        bridge: Option<String>,
-        address: String,
-        mtu: u16,
-    },
-    MoveVm {
-        name: String,
-        host: String,
-    },
-    Probe {
-        seconds: f64,
-        interval_ms: u64,
-        ring: bool,
-        pairs: Vec<(String, String)>,
-    },
-    Cable {
-        node: String,
-        link: String,
-        pulled: bool,
-    },
-    Freeze {
-        node: String,
-        ovsdb_only: bool,
-    },
-    Thaw {
-        node: String,
-    },
-    Kill {
-        node: String,
-    },
-    Start {
-        node: String,
-    },
-    Reboot {
-        node: String,
-    },
-    AddHost {
-        pool: String,
-        mute: bool,
-        register: bool,
-    },
-    Rows {
-        node: String,
-    },
-    Down,
+    Act(Action),
 }
 
 /// The answer to a [`Request`].

@@ -33,9 +33,7 @@ pub(super) fn revive(testbed: &mut Testbed) -> Result<StepResult> {
     testbed.lab.replug_vms(host)?;
     // This includes the host's own VMs, which lose packets while it boots.
     let healed = testbed.wait_until_calm(&before)?;
-    let own: Vec<String> =
-        testbed.lab.vms().filter(|vm| vm.host() == host).map(|vm| vm.name().to_owned()).collect();
-    let probes = testbed.probes_of(&before, |flow| !own.contains(&flow.from) && !own.contains(&flow.to))?;
+    let probes = testbed.probes_without(&before, host);
     // A new center also changes its tunnels to the restarted host. No role moves back.
     let (needed, _) = testbed.rows_since(&before, |_| true)?;
     let moved_back = testbed.lab.star_centers(BLUE)?.values().any(|center| *center == host);
@@ -53,7 +51,7 @@ fn kill(testbed: &mut Testbed, host: HostName, root: HostName) -> Result<StepRes
     testbed.lab.kill_host(host)?;
     testbed.dead = Some(host);
     let healed = testbed.wait_until_calm(&before)?;
-    let probes = testbed.probes_since(&before)?;
+    let probes = testbed.probes_since(&before);
     announce(testbed.lab.asterctl_ok(&["topology", BLUE])?.trim_end());
     wait_for_another(testbed, host)?;
     // A star-center's failure affects its pool, the root and the root's standby. The root's failure affects

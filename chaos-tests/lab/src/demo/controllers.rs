@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
+use asterism_lab::Controller;
 
 use super::{
     report::StepResult,
@@ -28,17 +29,12 @@ pub(super) fn kill_leader(testbed: &mut Testbed) -> Result<StepResult> {
 
 /// Kills all replicas, lets the networks run without them, and restarts them.
 pub(super) fn kill_all(testbed: &mut Testbed) -> Result<StepResult> {
-    let nodes: Vec<u8> = testbed.lab.controllers().map(asterism_lab::Controller::node).collect();
     let fences = testbed.lab.fences()?;
     let before = testbed.before()?;
-    for node in &nodes {
-        testbed.lab.controller_mut(*node)?.kill()?;
-    }
+    testbed.lab.controllers_mut().try_for_each(Controller::kill)?;
     testbed.wait_until_calm(&before)?; // networks forward without a leader
     let start = Instant::now();
-    for node in &nodes {
-        testbed.lab.controller_mut(*node)?.start()?;
-    }
+    testbed.lab.controllers_mut().try_for_each(Controller::start)?;
     testbed.lab.wait_for_leader(TIMEOUT)?;
     let led = start.elapsed();
     testbed.lab.wait_for_new_epoch(&fences, TIMEOUT)?;

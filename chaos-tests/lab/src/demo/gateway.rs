@@ -28,7 +28,7 @@ pub(super) fn kill_gateway(testbed: &mut Testbed) -> Result<StepResult> {
     let before = testbed.before()?;
     testbed.lab.kill_host(host)?;
     testbed.wait_until_calm(&before)?;
-    let probes = testbed.probes_since(&before)?;
+    let probes = testbed.probes_since(&before);
     let lab = &mut testbed.lab;
     lab.revive_host(host)?;
     lab.replug_vms(host)?;

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use asterism_lab::{Daemons, HostName, probe::DEVICE_CHANGE_GAP, wait};
+use asterism_lab::{Daemons, HostName, probe::DEVICE_CHANGE_GAP};
 
 use super::{
     report::StepResult,
@@ -24,7 +24,7 @@ pub(super) fn mute(testbed: &mut Testbed) -> Result<StepResult> {
     remove_and_see(testbed, RED, &[name])?;
     testbed.lab.asterctl_ok(&["host", "remove", &name.to_string(), "--force", "--wait", "committed"])?;
     testbed.wait_until_calm(&before)?;
-    let probes = testbed.probes_since(&before)?;
+    let probes = testbed.probes_since(&before);
     Ok(StepResult::new(&probes).no_gap_above(DEVICE_CHANGE_GAP).took("other hosts programmed", took, None))
 }
 
@@ -42,7 +42,7 @@ pub(super) fn frozen(testbed: &mut Testbed) -> Result<StepResult> {
     let took = thawed.elapsed();
     remove_and_see(testbed, RED, &[])?;
     testbed.wait_until_calm(&before)?;
-    let probes = testbed.probes_since(&before)?;
+    let probes = testbed.probes_since(&before);
     Ok(StepResult::new(&probes)
         .no_gap_above(DEVICE_CHANGE_GAP)
         .took("resumed host programmed", took, None)
@@ -59,7 +59,7 @@ pub(super) fn add(testbed: &mut Testbed) -> Result<StepResult> {
     let any = testbed.lab.vms().find(|vm| vm.host().pool == 1).context("pool 1 has no VM")?.name().to_owned();
     testbed.lab.wait_for_ping(&format!("blue-{}", name.flat()), &any, TIMEOUT)?;
     let took = start.elapsed();
-    let probes = testbed.probes_since(&before)?;
+    let probes = testbed.probes_since(&before);
     // Its center and its standby are its uplinks.
     let role_holders = testbed.lab.role_holders(BLUE)?;
     let is_above = |host: HostName| host.pool == name.pool && role_holders.contains(&host);
@@ -81,10 +81,7 @@ pub(super) fn reboot(testbed: &mut Testbed) -> Result<StepResult> {
     let back = Instant::now();
     testbed.lab.replug_vms(name)?;
     testbed.wait_until_calm(&before)?;
-    let own: Vec<String> =
-        testbed.lab.vms().filter(|vm| vm.host() == name).map(|vm| vm.name().to_owned()).collect();
-    let of_others = |from: &str, to: &str| !own.iter().any(|vm| vm == from || vm == to);
-    let probes = testbed.probes_of(&before, |flow| of_others(&flow.from, &flow.to))?;
+    let probes = testbed.probes_without(&before, name);
     let (needed, needless) = testbed.rows_since(&before, |host| host == name)?;
     let took = back.elapsed().saturating_sub(super::testbed::CALM);
     Ok(StepResult::new(&probes)
@@ -123,12 +120,7 @@ fn remove_and_see(testbed: &Testbed, network: &str, except: &[HostName]) -> Resu
     let id = testbed.lab.network(network)?.id;
     testbed.lab.asterctl_ok(&["network", "delete", network, "--wait", "committed"])?;
     for host in testbed.lab.hosts().filter(|host| !except.contains(&host.name())) {
-        let gone = || match host.vsctl().bridge_of(id) {
-            Ok(None) => Ok(()),
-            Ok(Some(bridge)) => Err(format!("{bridge} still exists")),
-            Err(error) => Err(error.chain()),
-        };
-        wait::until(format!("the bridge of {network} is removed from {}", host.name()), TIMEOUT, gone)?;
+        host.vsctl().wait_for_no_bridge(id, TIMEOUT)?;
     }
     Ok(())
 }

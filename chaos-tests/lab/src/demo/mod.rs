@@ -87,9 +87,8 @@ fn run_steps(
     }
     report.print(groups.iter().map(|group| group.len()).sum(), start.elapsed());
     if let Some(dir) = keep {
-        testbed
-            .keep_files(&dir)
-            .with_context(|| format!("keeping the files of this run in {}", dir.display()))?;
+        testbed.lab.keep_files(&dir).context("keeping the files of this run")?;
+        announce(&format!("logs, configurations and databases are in {}", dir.display()));
     }
     Ok(crate::cli::verdict(report.count(Verdict::Failed) > 0, report.count(Verdict::NotMeasured) > 0))
 }

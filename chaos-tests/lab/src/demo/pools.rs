@@ -18,7 +18,7 @@ pub(super) fn change_master(testbed: &mut Testbed) -> Result<StepResult> {
     let before = testbed.before()?;
     if !testbed.lab.is_behind_xapi(POOL) {
         testbed.wait_until_calm(&before)?;
-        return Ok(StepResult::new(&testbed.probes_since(&before)?)
+        return Ok(StepResult::new(&testbed.probes_since(&before))
             .nothing_lost()
             .note("there is no XAPI pool"));
     }
@@ -37,7 +37,7 @@ pub(super) fn change_master(testbed: &mut Testbed) -> Result<StepResult> {
     wait::until("the controllers find the new master", TIMEOUT, || shows(testbed, "connected since"))?;
     let took = start.elapsed();
     testbed.wait_until_calm(&before)?;
-    let probes = testbed.probes_since(&before)?;
+    let probes = testbed.probes_since(&before);
     let (_, needless) = testbed.rows_since(&before, |_| false)?;
     Ok(StepResult::new(&probes)
         .nothing_lost()

@@ -7,6 +7,7 @@ use std::{fmt::Write as _, time::Duration};
 use asterism_lab::{
     LabError,
     probe::{NOT_MEASURED, ProbeReport, ProbeTotals},
+    table::align,
 };
 
 use super::testbed::TICK;
@@ -152,13 +153,13 @@ impl StepResult {
         text
     }
 
-    fn cells(&self) -> [String; 6] {
-        let (what, took) = self
-            .took
-            .map_or((String::new(), String::new()), |(what, time)| (what.to_owned(), milliseconds(time)));
+    fn cells(&self, title: &str) -> [String; 7] {
+        let (what, took) =
+            self.took.map(|(what, time)| (what.into(), milliseconds(time))).unwrap_or_default();
         let probed = self.probes.pairs > 0;
         let figure = |text: String| if probed { text } else { "-".into() };
         [
+            title.to_owned(),
             figure(format!("{}/{}", self.probes.lost, self.probes.sent)),
             figure(milliseconds(self.probes.longest_gap)),
             format!("{} + {}", self.rows_needed, self.rows_needless),
@@ -231,24 +232,7 @@ impl Report {
     }
 
     fn table(&self) -> String {
-        let rows: Vec<_> = self.steps.iter().map(|(title, step)| (title, step.cells())).collect();
-        let width = |column: usize| {
-            let cells = rows.iter().map(|(title, cells)| match column {
-                0 => title.len(),
-                column => cells[column - 1].len(),
-            });
-            cells.chain([HEAD[column].len()]).max().unwrap_or(0)
-        };
-        let widths: Vec<usize> = (0..HEAD.len()).map(width).collect();
-        let line = |cells: Vec<&str>| {
-            let padded = cells.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}"));
-            padded.collect::<Vec<_>>().join("  ").trim_end().to_owned() + "\n"
-        };
-        let mut text = line(HEAD.to_vec());
-        for (title, cells) in &rows {
-            text += &line(std::iter::once(title.as_str()).chain(cells.iter().map(String::as_str)).collect());
-        }
-        text
+        align(HEAD, self.steps.iter().map(|(title, step)| step.cells(title)))
     }
 }
 

@@ -20,7 +20,7 @@ pub(super) fn create_networks(testbed: &mut Testbed) -> Result<StepResult> {
     // ARP caches and MAC tables are filled, so no packet may be lost from here on.
     let before = testbed.before()?;
     testbed.wait_until_calm(&before)?;
-    let step = StepResult::new(&testbed.probes_since(&before)?).nothing_lost();
+    let step = StepResult::new(&testbed.probes_since(&before)).nothing_lost();
     Ok(took.into_iter().fold(step, |step, took| step.took("both networks verified", took, None)))
 }
 
@@ -74,7 +74,7 @@ pub(super) fn isolation(testbed: &mut Testbed) -> Result<StepResult> {
             unwanted.push(format!("{} received the intruder's frame", to.name()));
         }
     }
-    let probes = testbed.probes_since(&before)?;
+    let probes = testbed.probes_since(&before);
     Ok(StepResult::new(&probes)
         .nothing_lost()
         .promise(lost.is_empty(), || lost.join("; "))

@@ -1,6 +1,6 @@
 //! The demo's laboratory with its VMs and constant probing, and the measurements around each event.
 
-use std::{collections::BTreeMap, path::Path, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{Context, Result};
 use asterism_lab::{
@@ -10,6 +10,7 @@ use asterism_lab::{
 };
 
 use super::{Step, report::StepResult};
+use crate::cli::show_logs;
 
 /// The cross-pool network, VXLAN.
 pub(super) const BLUE: &str = "blue";
@@ -50,10 +51,7 @@ pub(super) fn announce(text: &str) {
 impl Testbed {
     pub(super) fn build(builder: LabBuilder) -> Result<Self> {
         let lab = builder.build().context("building the laboratory")?;
-        if let Err(error) = lab.bootstrap_cluster() {
-            crate::cli::show_logs(&lab);
-            return Err(error).context("initializing the cluster");
-        }
+        lab.bootstrap_cluster().inspect_err(|_| show_logs(&lab)).context("initializing the cluster")?;
         let probe = lab.probe(&ProbePlan::new().with_control())?;
         Ok(Self { lab, probe, master: 1, dead: None, steered: &[] })
     }
@@ -68,7 +66,7 @@ impl Testbed {
         result.unwrap_or_else(|error| {
             let probes = self.probe.report_between(start, self.probe.mark()).only(|_| false);
             if probes.control_lost == 0 {
-                crate::cli::show_logs(&self.lab);
+                show_logs(&self.lab);
             }
             StepResult::new(&probes).stopped_by(&error)
         })
@@ -105,21 +103,27 @@ impl Testbed {
     }
 
     /// Probe results since `before`, for VMs on running hosts.
-    pub(super) fn probes_since(&self, before: &Baseline) -> Result<ProbeReport> {
+    pub(super) fn probes_since(&self, before: &Baseline) -> ProbeReport {
         self.probes_of(before, |_| true)
     }
 
     /// Like [`Self::probes_since`], for the pairs that `which` selects.
-    pub(super) fn probes_of(&self, before: &Baseline, which: impl Fn(&Flow) -> bool) -> Result<ProbeReport> {
+    pub(super) fn probes_of(&self, before: &Baseline, which: impl Fn(&Flow) -> bool) -> ProbeReport {
         let living = self.lab.live_pairs();
         let report = self.probe.report(before.mark);
-        Ok(report.only(|flow| living(flow) && which(flow)))
+        report.only(|flow| living(flow) && which(flow))
+    }
+
+    /// Like [`Self::probes_since`], without the VMs on this host.
+    pub(super) fn probes_without(&self, before: &Baseline, host: HostName) -> ProbeReport {
+        let is_there = |name: &str| self.lab.vm(name).is_ok_and(|vm| vm.host() == host);
+        self.probes_of(before, |flow| !is_there(&flow.from) && !is_there(&flow.to))
     }
 
     /// Checks that no packet was lost or duplicated, and that only fences were written.
     pub(super) fn check_untouched(&self, before: &Baseline) -> Result<StepResult> {
         self.wait_until_calm(before)?;
-        let probes = self.probes_since(before)?;
+        let probes = self.probes_since(before);
         let writes = self.lab.writes_since(&before.journals)?;
         Ok(StepResult::new(&probes)
             .nothing_lost()
@@ -140,12 +144,5 @@ impl Testbed {
             .flat_map(RowDiff::with_host)
             .partition(|(host, row)| had_to(*host) || row.only_forgets());
         Ok((needed.len(), needless.iter().map(|(host, row)| format!("{host}: {row}")).collect()))
-    }
-
-    /// Copies configurations, logs and databases out of the sandbox.
-    pub(super) fn keep_files(&self, to: &Path) -> Result<()> {
-        self.lab.keep_files(to)?;
-        announce(&format!("logs, configurations and databases are in {}", to.display()));
-        Ok(())
     }
 }

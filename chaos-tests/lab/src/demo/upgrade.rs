@@ -105,7 +105,7 @@ fn roll(testbed: &mut Testbed, program: &Path, is_finalizing_refused: bool) -> R
     testbed.wait_until_calm(&before)?;
     let (_, mut written) = testbed.rows_since(&before, |_| false)?;
     written.retain(|change| !change.contains("forward-bpdu"));
-    let step = StepResult::new(&testbed.probes_since(&before)?).no_gap_above(asterism_lab::probe::OUTAGE);
+    let step = StepResult::new(&testbed.probes_since(&before)).no_gap_above(asterism_lab::probe::OUTAGE);
     let step = step.no_row_changed(&written).took("all three replaced", took, None);
     Ok(if is_finalizing_refused {
         step.note(format!("`upgrade finalize` was refused {refused} times"))
@@ -124,7 +124,7 @@ fn finalize(testbed: &mut Testbed) -> Result<StepResult> {
     let written = testbed.rows_since(&before, |_| false)?.1.into_iter();
     let (needed, others): (Vec<String>, Vec<String>) =
         written.partition(|change| change.contains("bfd_remote_dst_mac"));
-    let step = StepResult::new(&testbed.probes_since(&before)?).nothing_lost().no_row_changed(&others);
+    let step = StepResult::new(&testbed.probes_since(&before)).nothing_lost().no_row_changed(&others);
     Ok(step.rows_needed(needed.len()).note(output.trim_end()))
 }
 
@@ -136,16 +136,12 @@ fn start_left_behind(testbed: &mut Testbed, older: &Path, newer: &Path) -> Resul
     controller.stop()?;
     controller.install(older.to_owned());
     controller.start()?;
-    wait::until("the old version exits", TIMEOUT, || {
-        let controller = testbed.lab.controller_mut(LEFT_BEHIND)?;
-        match controller.state() {
-            ControllerState::Stopped => Ok(()),
-            ControllerState::Running | ControllerState::Paused => Err("still running".to_owned()),
-        }
+    wait::until("the old version exits", TIMEOUT, || match controller.state() {
+        ControllerState::Stopped => Ok(()),
+        ControllerState::Running | ControllerState::Paused => Err("still running".to_owned()),
     })?;
-    let log = std::fs::read_to_string(testbed.lab.controller_mut(LEFT_BEHIND)?.log())?;
+    let log = std::fs::read_to_string(controller.log())?;
     let last = log.lines().last().context("no output")?.to_owned();
-    let controller = testbed.lab.controller_mut(LEFT_BEHIND)?;
     controller.install(newer.to_owned());
     controller.start()?;
     testbed.lab.wait_for_all_replicas(TIMEOUT)?;

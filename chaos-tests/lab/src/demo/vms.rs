@@ -21,13 +21,12 @@ pub(super) fn move_to_another_pool(testbed: &mut Testbed) -> Result<StepResult> 
     let before = testbed.before()?;
     testbed.lab.move_vm(&name, to)?;
     testbed.wait_until_calm(&before)?;
-    let of_vm = testbed.probes_of(&before, |flow| flow.from == name || flow.to == name)?;
-    let others = testbed.probes_of(&before, |flow| flow.from != name && flow.to != name)?;
+    let of_vm = testbed.probes_of(&before, |flow| flow.from == name || flow.to == name);
+    let others = testbed.probes_of(&before, |flow| flow.from != name && flow.to != name);
     let is_elsewhere = |name: &str| testbed.lab.vm(name).is_ok_and(|vm| ![from, to].contains(&vm.host()));
     // A leaf of the VM's network may be the center of another one.
     let is_unaffected = |name: &str| name.starts_with(BLUE) && is_elsewhere(name);
-    let lost =
-        testbed.probes_of(&before, |flow| is_unaffected(&flow.from) && is_unaffected(&flow.to))?.lost();
+    let lost = testbed.probes_of(&before, |flow| is_unaffected(&flow.from) && is_unaffected(&flow.to)).lost();
     let (needed, needless) = testbed.rows_since(&before, |host| host == from || host == to)?;
     Ok(StepResult::new(&others)
         .no_gap_above(DEVICE_CHANGE_GAP)

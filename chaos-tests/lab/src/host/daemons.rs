@@ -26,6 +26,11 @@ const REVALIDATOR_MS: u32 = 100;
 /// Where they overlap, a userspace switch before 3.1.3 can update the wrong one, and tunnels stay down.
 const SEPARATE_TUNNELS: &str = "udp,tp_dst=4789,actions=normal";
 
+/// Ciphers with which XCP-ng 8.3 starts its ovsdb-server: static RSA throughout.
+const XCP_NG_CIPHERS: &str = "AES256-SHA256:AES256-SHA:AES128-GCM-SHA256:AES128-SHA256:AES128-SHA";
+/// The only protocol that XCP-ng 8.3 offers.
+const XCP_NG_PROTOCOLS: &str = "TLSv1.2";
+
 impl Host {
     /// Writes a database with the transport bridge and nothing else, as a host's installation would.
     pub(super) fn install(&self) -> Result<()> {
@@ -50,10 +55,13 @@ impl Host {
                 command.arg(format!("--remote=ptcp:{OVSDB_PORT}:{address}"));
             }
             OvsdbListen::Tls(tls) => {
-                command.arg(format!("--remote=pssl:{OVSDB_PORT}:{address}")).args(tls.server_options());
+                command.arg(format!("--remote=pssl:{OVSDB_PORT}:{address}"));
+                command.args(tls_options([&tls.key, &tls.cert, &tls.ca].map(|file| file.display())));
             }
-            OvsdbListen::ConfiguredByPool(tls) => {
-                command.args(tls.options_from_database());
+            OvsdbListen::ConfiguredByPool(_) => {
+                // The file names are in the table `SSL`, as on XCP-ng.
+                let columns = ["private_key", "certificate", "ca_cert"];
+                command.args(tls_options(columns.map(|column| format!("db:Open_vSwitch,SSL,{column}"))));
             }
         }
         let log = self.dir.join("ovsdb-server.out");
@@ -185,6 +193,16 @@ impl Host {
     pub(crate) fn switch_control(&self) -> PathBuf {
         self.dir.join("ovs-vswitchd.ctl")
     }
+}
+
+fn tls_options([key, cert, ca]: [impl std::fmt::Display; 3]) -> [String; 5] {
+    [
+        format!("--private-key={key}"),
+        format!("--certificate={cert}"),
+        format!("--ca-cert={ca}"),
+        format!("--ssl-protocols={XCP_NG_PROTOCOLS}"),
+        format!("--ssl-ciphers={XCP_NG_CIPHERS}"),
+    ]
 }
 
 /// Hides a NIC's incoming frames from the kernel's stack, which would otherwise answer them a second time.

@@ -27,9 +27,10 @@ use crate::{
     daemon::Daemon,
     error::{LabError, Result},
     fabric::{Fabric, Underlay},
+    files,
     netns::Netns,
-    pki::OvsdbTls,
-    process::{cpu_time, resident_kib},
+    pki::Identity,
+    process::cpu_time,
     rows::{self, Journal, RowSnapshot},
     sandbox,
 };
@@ -48,11 +49,11 @@ pub(crate) const SITE_NIC: &str = "eth2";
 pub enum OvsdbListen {
     /// Plain TCP, as `ptcp:6640`.
     Tcp,
-    /// TLS with the given files and ciphers, as `pssl:6640`.
-    Tls(OvsdbTls),
-    /// Listens only after the pool's XAPI introduces an SDN controller, with the pool's settings and these
-    /// ciphers.
-    ConfiguredByPool(OvsdbTls),
+    /// TLS with the given files and the ciphers of XCP-ng, as `pssl:6640`.
+    Tls(Identity),
+    /// Listens only after the pool's XAPI introduces an SDN controller, with the pool's settings and this
+    /// certificate.
+    ConfiguredByPool(Identity),
 }
 
 /// Selects the daemons of a host.
@@ -94,8 +95,7 @@ impl Host {
     /// # Errors
     /// When a program fails or a daemon does not start within 30 s.
     pub fn build(name: HostName, fabric: &Fabric, dir: &Path, listen: OvsdbListen) -> Result<Self> {
-        fs::create_dir_all(dir)
-            .map_err(|source| LabError::io(format!("creating {}", dir.display()), source))?;
+        files::create_dir(dir)?;
         let netns = Netns::create(&name.flat())?;
         fabric.plug(&netns, Underlay::Transport, "eth0", name.transport())?;
         daemons::leave_to_the_switch(&netns, "eth0")?;
@@ -169,8 +169,12 @@ impl Host {
         format!("{scheme}:{}:{OVSDB_PORT}", self.name.management())
     }
 
-    pub(crate) fn listens(&self) -> &OvsdbListen {
-        &self.listen
+    /// The certificate that both XAPI and OVSDB show on a host of a XAPI pool.
+    pub(crate) fn xapi_identity(&self) -> Result<&Identity> {
+        let OvsdbListen::ConfiguredByPool(identity) = &self.listen else {
+            return Err(LabError::Invalid { what: format!("{} belongs to a static pool", self.name) });
+        };
+        Ok(identity)
     }
 
     /// Talks to its database through the local socket, as an administrator on the host would.
@@ -310,12 +314,6 @@ impl Host {
         self.expect(HostState::Running, "thaw or start it first")?;
         self.vswitchd = None;
         self.start_vswitchd()
-    }
-
-    /// Resident memory of both daemons in KiB.
-    pub fn memory_kib(&self) -> u64 {
-        let daemons = [&self.ovsdb, &self.vswitchd];
-        daemons.into_iter().flatten().map(|daemon| resident_kib(daemon.pid())).sum()
     }
 
     /// CPU time that the running `ovs-vswitchd` has used.

@@ -3,11 +3,6 @@
 use std::{
     net::{SocketAddrV4, TcpListener},
     os::fd::AsFd,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
-    },
-    thread::{self, JoinHandle},
 };
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
@@ -17,6 +12,7 @@ use crate::{
     error::{LabError, Result},
     fabric::{Fabric, Underlay},
     netns::Netns,
+    worker::{Ending, Worker},
 };
 
 /// Milliseconds after which the thread notices that it should end.
@@ -27,9 +23,7 @@ const TICK_MS: u8 = 100;
 pub struct MuteHost {
     name: HostName,
     netns: Netns,
-    accepted: Arc<AtomicUsize>,
-    ending: Arc<AtomicBool>,
-    thread: Option<JoinHandle<()>>,
+    _worker: Worker,
 }
 
 impl MuteHost {
@@ -44,10 +38,8 @@ impl MuteHost {
             .enter(|| TcpListener::bind(address))
             .and_then(|listener| listener)
             .map_err(|source| LabError::io(format!("listening on {address} for mute host {name}"), source))?;
-        let (accepted, ending) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicBool::new(false)));
-        let (count, end) = (Arc::clone(&accepted), Arc::clone(&ending));
-        let thread = thread::spawn(move || hold_connections(&listener, &count, &end));
-        Ok(Self { name, netns, accepted, ending, thread: Some(thread) })
+        let worker = Worker::start("mute host", move |ending| hold_connections(&listener, &ending))?;
+        Ok(Self { name, netns, _worker: worker })
     }
 
     pub fn name(&self) -> HostName {
@@ -62,29 +54,16 @@ impl MuteHost {
     pub fn netns(&self) -> &Netns {
         &self.netns
     }
-
-    /// How many connections it has accepted so far (and holds, silently).
-    pub fn accepted(&self) -> usize {
-        self.accepted.load(Ordering::SeqCst)
-    }
 }
 
-impl Drop for MuteHost {
-    fn drop(&mut self) {
-        self.ending.store(true, Ordering::SeqCst);
-        drop(self.thread.take().map(JoinHandle::join));
-    }
-}
-
-fn hold_connections(listener: &TcpListener, accepted: &AtomicUsize, ending: &AtomicBool) {
+fn hold_connections(listener: &TcpListener, ending: &Ending) {
     let mut held = Vec::new();
-    while !ending.load(Ordering::SeqCst) {
+    while !ending.is_requested() {
         let mut ready = [PollFd::new(listener.as_fd(), PollFlags::POLLIN)];
         if poll(&mut ready, PollTimeout::from(TICK_MS)).is_ok_and(|count| count > 0)
             && let Ok((stream, _)) = listener.accept()
         {
             held.push(stream);
-            accepted.fetch_add(1, Ordering::SeqCst);
         }
     }
 }

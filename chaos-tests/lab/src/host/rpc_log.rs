@@ -3,10 +3,10 @@
 //! Reads the debug log of `ovsdb-server`'s JSON-RPC (`ovs-appctl(8)`, `vlog/set`), which has each message
 //! with its peer.
 
-use std::{fs, net::Ipv4Addr};
+use std::net::Ipv4Addr;
 
 use super::{Host, unixctl};
-use crate::error::{LabError, Result};
+use crate::{error::Result, files};
 
 impl Host {
     /// Makes the database log every message from now on.
@@ -25,8 +25,7 @@ impl Host {
     /// When the log cannot be read.
     pub fn refused_writes_of(&self, client: Ipv4Addr) -> Result<usize> {
         let file = self.dir.join("ovsdb-server.log");
-        let log = fs::read_to_string(&file)
-            .map_err(|source| LabError::io(format!("reading {}", file.display()), source))?;
+        let log = files::read(&file)?;
         Ok(log.lines().filter(|line| is_refusal(line, client)).count())
     }
 }

@@ -91,6 +91,16 @@ impl<'a> Vsctl<'a> {
         until(format!("{bridge} on {}", self.host.name), deadline, || self.find(bridge))
     }
 
+    /// Waits until the bridge of a network is gone.
+    ///
+    /// # Errors
+    /// [`crate::LabError::Deadline`] when it stays.
+    pub fn wait_for_no_bridge(&self, network: u32, deadline: Duration) -> Result<()> {
+        until(format!("the bridge of network {network} is removed from {}", self.host.name), deadline, || {
+            self.bridge_of(network)?.map_or(Ok(()), |bridge| Err(format!("{bridge} still exists")))
+        })
+    }
+
     /// Name of the bridge of a network, if there is one.
     ///
     /// # Errors

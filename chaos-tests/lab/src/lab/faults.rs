@@ -8,7 +8,6 @@ use crate::{
     error::Result,
     fabric::{Loss, Underlay},
     host::Daemons,
-    xapi,
 };
 
 impl Lab {
@@ -21,7 +20,7 @@ impl Lab {
         Underlay::BOTH.into_iter().try_for_each(|underlay| self.cut(name, underlay))?;
         self.host_mut(name)?.kill();
         if let Some(pool) = self.xapi.get(&name.pool) {
-            pool.simulator().crash_host(&xapi::label(name));
+            pool.simulator().crash_host(&name.host_name());
         }
         Ok(())
     }
@@ -47,7 +46,7 @@ impl Lab {
     pub fn reboot_host(&mut self, name: HostName) -> Result<()> {
         if let Some(pool) = self.xapi.get(&name.pool) {
             // An orderly shutdown notifies the pool first.
-            pool.simulator().shut_down_host(&xapi::label(name));
+            pool.simulator().shut_down_host(&name.host_name());
         }
         Underlay::BOTH.into_iter().try_for_each(|underlay| self.cut(name, underlay))?;
         self.host_mut(name)?.kill();
@@ -61,7 +60,7 @@ impl Lab {
     /// When its pool is a static one, or it does not come back.
     pub fn eject_host(&mut self, name: HostName) -> Result<()> {
         self.unplug_vms(name)?;
-        self.xapi(name.pool)?.simulator().eject_host(&xapi::label(name));
+        self.xapi(name.pool)?.simulator().eject_host(&name.host_name());
         self.host_mut(name)?.reboot()
     }
 
@@ -70,7 +69,7 @@ impl Lab {
         Underlay::BOTH.into_iter().try_for_each(|underlay| self.restore(name, underlay))?;
         self.host_mut(name)?.reboot()?;
         if let Some(pool) = self.xapi.get(&name.pool) {
-            pool.simulator().boot_host(&xapi::label(name));
+            pool.simulator().boot_host(&name.host_name());
         }
         Ok(())
     }
@@ -107,7 +106,7 @@ impl Lab {
     /// When there is no such host.
     pub fn restore(&mut self, name: HostName, underlay: Underlay) -> Result<()> {
         let node = self.node(&name.flat())?;
-        self.fabric.stop_losing(&node)?;
+        self.fabric.end_losses(|loss| loss.touches(&node))?;
         self.fabric.put_back(&node, underlay)
     }
 

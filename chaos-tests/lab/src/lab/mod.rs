@@ -23,6 +23,7 @@ use crate::{
     controller::Controller,
     error::{LabError, Result},
     fabric::Fabric,
+    files,
     host::{Host, HostState, MuteHost, OvsdbListen},
     intruder::Intruder,
     netns::Netns,
@@ -84,8 +85,7 @@ impl Lab {
     /// # Errors
     /// When they cannot be copied.
     pub fn keep_files(&self, to: &Path) -> Result<()> {
-        std::fs::create_dir_all(to)
-            .map_err(|source| LabError::io(format!("creating {}", to.display()), source))?;
+        files::create_dir(to)?;
         let from = format!("{}/.", self.dir.display());
         Tool::new("cp").args(["--recursive", "--no-dereference"]).arg(from).arg(to).run("copying").map(drop)
     }
@@ -161,7 +161,7 @@ impl Lab {
     pub fn add_host(&mut self, pool: u8) -> Result<HostName> {
         let name = self.add_starting_host(pool)?;
         if let Some(xapi) = self.xapi.get(&pool) {
-            let label = crate::xapi::label(name);
+            let label = name.host_name();
             xapi.simulator().finish_join(&label);
             xapi.simulator().set_enabled(&label, true);
         }
@@ -209,6 +209,10 @@ impl Lab {
         self.controllers.values()
     }
 
+    pub fn controllers_mut(&mut self) -> impl Iterator<Item = &mut Controller> {
+        self.controllers.values_mut()
+    }
+
     /// # Errors
     /// [`LabError::Unknown`] with the valid numbers.
     pub fn controller_mut(&mut self, node: u8) -> Result<&mut Controller> {
@@ -221,7 +225,7 @@ impl Lab {
     /// # Errors
     /// When it is not built, or does not end.
     pub fn asterctl(&self, args: &[&str]) -> Result<Output> {
-        self.operator.asterctl(&self.endpoints(), args)
+        self.operator.asterctl(&self.endpoints())?.args(args).output("asking the controllers")
     }
 
     /// Runs `asterctl` and returns its standard output. A non-zero exit code is an error.
@@ -229,7 +233,7 @@ impl Lab {
     /// # Errors
     /// As [`Lab::asterctl`], and when it fails.
     pub fn asterctl_ok(&self, args: &[&str]) -> Result<String> {
-        self.operator.asterctl_ok(&self.endpoints(), args)
+        self.operator.asterctl(&self.endpoints())?.args(args).run("asking the controllers")
     }
 
     /// Like [`Lab::asterctl_ok`], with arguments that are separated by spaces.
@@ -286,9 +290,7 @@ impl Lab {
             let hosts = self.hosts.keys().chain(self.mutes.keys()).map(ToString::to_string);
             let controllers = self.controllers.keys().map(|node| format!("c{node}"));
             let others = ["operator", "outsider", "fabric"].map(str::to_owned);
-            let known: Vec<_> =
-                hosts.chain(controllers).chain(self.vms.keys().cloned()).chain(others).collect();
-            LabError::Unknown { kind: "node", name: node.into(), known: known.join(", ") }
+            unknown("node", node, hosts.chain(controllers).chain(self.vms.keys().cloned()).chain(others))
         })
     }
 

@@ -11,7 +11,6 @@ use crate::{
     error::{LabError, Result},
     host::{BridgeRef, Host, OvsdbListen, SITE_BRIDGE, SITE_NIC},
     vm::{Cidr, Vm, VmSpec},
-    xapi::label,
 };
 
 /// The machine's name, and the label of the VLAN's network in a XAPI pool.
@@ -52,8 +51,8 @@ impl Lab {
             let Some(xapi) = self.xapi.get(&pool).map(|pool| pool.simulator()) else { continue };
             let nic =
                 InterfaceSpec { device: SITE_NIC.into(), network: "site".into(), address: None, mtu: 1500 };
-            xapi.add_interface(&label(host.name()), &nic);
-            xapi.add_vlan(&label(host.name()), &nic.network, TAG.into(), OFFICE).map_err(|error| {
+            xapi.add_interface(&host.name().host_name(), &nic);
+            xapi.add_vlan(&host.name().host_name(), &nic.network, TAG.into(), OFFICE).map_err(|error| {
                 LabError::Xapi { what: "creating a VLAN".into(), source: Box::new(error) }
             })?;
         }

@@ -27,10 +27,8 @@ impl Lab {
     /// [`crate::LabError::Deadline`] when no ping succeeds in time.
     pub fn wait_for_ping(&self, from: &str, to: &str, deadline: Duration) -> Result<()> {
         let (from_vm, to_vm) = (self.vm(from)?, self.vm(to)?);
-        until(format!("{from} pings {to}"), deadline, || match from_vm.netns().ping(to_vm.address().into()) {
-            Ok(true) => Ok(()),
-            Ok(false) => Err("no answer".into()),
-            Err(error) => Err(error.chain()),
+        until(format!("{from} pings {to}"), deadline, || {
+            from_vm.netns().ping(to_vm.address().into())?.then_some(()).ok_or_else(|| "no answer".into())
         })
     }
 

@@ -8,14 +8,12 @@ use std::{
     collections::BinaryHeap,
     io,
     net::{SocketAddr, UdpSocket},
-    sync::{
-        Arc, Mutex, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, Mutex, PoisonError},
     time::{Duration, Instant},
 };
 
 use super::{flow_log::FlowLog, readable};
+use crate::worker::Ending;
 
 /// Longest sleep: how soon the thread notices that it should end.
 const TICK: Duration = Duration::from_millis(50);
@@ -41,7 +39,6 @@ pub(super) struct Engine {
     sockets: Vec<UdpSocket>,
     flows: Vec<EngineFlow>,
     logs: Arc<Mutex<Vec<FlowLog>>>,
-    ending: Arc<AtomicBool>,
     start: Instant,
     /// (due since start, flow), earliest first.
     due: BinaryHeap<Reverse<(Duration, usize)>>,
@@ -53,7 +50,6 @@ impl Engine {
         flows: Vec<EngineFlow>,
         batch: usize,
         logs: Arc<Mutex<Vec<FlowLog>>>,
-        ending: Arc<AtomicBool>,
         start: Instant,
     ) -> Self {
         // The batches are spread over the interval.
@@ -66,11 +62,11 @@ impl Engine {
                 Reverse((flow.interval * share / count, index))
             })
             .collect();
-        Self { sockets, flows, logs, ending, start, due }
+        Self { sockets, flows, logs, start, due }
     }
 
-    pub(super) fn run(mut self) {
-        while !self.ending.load(Ordering::SeqCst) {
+    pub(super) fn run(mut self, ending: &Ending) {
+        while !ending.is_requested() {
             self.send_due();
             self.receive(&readable(&self.sockets, self.time_to_sleep()));
         }

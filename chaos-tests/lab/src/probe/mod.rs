@@ -15,11 +15,7 @@ mod sockets;
 
 use std::{
     net::Ipv4Addr,
-    sync::{
-        Arc, Mutex, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
-    thread::{self, JoinHandle},
+    sync::{Arc, Mutex, PoisonError},
     time::{Duration, Instant},
 };
 
@@ -28,6 +24,7 @@ use crate::{
     netns::Netns,
     vm::Vm,
     wait::until,
+    worker::Worker,
 };
 
 use engine::{Engine, EngineFlow};
@@ -171,8 +168,7 @@ impl Mark {
 pub struct Probe {
     logs: Arc<Mutex<Vec<FlowLog>>>,
     start: Instant,
-    ending: Arc<AtomicBool>,
-    thread: Option<JoinHandle<()>>,
+    _worker: Worker,
 }
 
 impl Probe {
@@ -204,15 +200,11 @@ impl Probe {
         };
         let flows = logs.iter().map(route).collect();
         let logs = Arc::new(Mutex::new(logs));
-        let ending = Arc::new(AtomicBool::new(false));
         let start = Instant::now();
         let batch = if plan.is_batched { BATCH } else { 1 };
-        let engine = Engine::new(sockets, flows, batch, Arc::clone(&logs), Arc::clone(&ending), start);
-        let thread = thread::Builder::new()
-            .name("prober".into())
-            .spawn(move || engine.run())
-            .map_err(|source| LabError::io("starting the prober", source))?;
-        Ok(Self { logs, start, ending, thread: Some(thread) })
+        let engine = Engine::new(sockets, flows, batch, Arc::clone(&logs), start);
+        let worker = Worker::start("prober", move |ending| engine.run(&ending))?;
+        Ok(Self { logs, start, _worker: worker })
     }
 
     /// Marks the current time for a later report.
@@ -317,12 +309,5 @@ impl Probe {
 
     fn offset(&self, mark: Mark) -> Duration {
         mark.0.saturating_duration_since(self.start)
-    }
-}
-
-impl Drop for Probe {
-    fn drop(&mut self) {
-        self.ending.store(true, Ordering::SeqCst);
-        drop(self.thread.take().map(JoinHandle::join));
     }
 }

@@ -80,14 +80,6 @@ impl Journal {
     pub fn entries(&self) -> &[JournalEntry] {
         &self.entries
     }
-
-    pub fn len(&self) -> usize {
-        self.entries.len()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.entries.is_empty()
-    }
 }
 
 /// Records after the first, which is the schema. A record that is still being written ends the list.

@@ -73,15 +73,6 @@ pub struct RowSnapshot {
 }
 
 impl RowSnapshot {
-    /// Number of rows in all tables.
-    pub fn len(&self) -> usize {
-        self.tables.values().map(BTreeMap::len).sum()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
-    }
-
     /// Far ends of the tunnels that the controllers made for a network.
     pub fn tunnels(&self, network: u32) -> BTreeSet<Ipv4Addr> {
         let number = network.to_string();

@@ -48,10 +48,6 @@ pub enum SandboxError {
         #[source]
         source: io::Error,
     },
-
-    /// The program that a sandboxed test runs through is not built.
-    #[error("{wanted} not found: build it with `cargo build -p asterism-lab`, or set ASTERISM_LAB_BIN")]
-    NoProgram { wanted: String },
 }
 
 impl SandboxError {

@@ -40,7 +40,7 @@ pub use error::SandboxError;
 pub use open_vswitch::OPEN_VSWITCH;
 pub(crate) use open_vswitch::path as open_vswitch_path;
 pub use preflight::{Finding, check};
-pub use testing::{Isolation, cannot_run, fail, programs_are_built, run_isolated};
+pub use testing::{can_run, cannot_run, fail, programs_are_built, run_isolated};
 
 /// Which of the three processes this one is; unset in the one that the user started.
 const STAGE: &str = "ASTERISM_LAB_STAGE";
@@ -75,13 +75,7 @@ pub fn enter_with(
     bind: impl FnOnce() -> Result<Option<UnixListener>, SandboxError>,
 ) -> Result<Inside, SandboxError> {
     match std::env::var(STAGE).as_deref() {
-        Ok("init") => {
-            let error = match become_init() {
-                Ok(status) => std::process::exit(exit_code(status)),
-                Err(error) => error,
-            };
-            Err(error)
-        }
+        Ok("init") => std::process::exit(exit_code(become_init()?)),
         Ok("inside") => inside(),
         Ok(_) | Err(_) => {
             preflight::require_programs()?;
@@ -224,6 +218,6 @@ fn again(stage: &str) -> Command {
     command
 }
 
-fn exit_code(status: ExitStatus) -> i32 {
+pub(crate) fn exit_code(status: ExitStatus) -> i32 {
     status.code().or_else(|| status.signal().map(|signal| 128 + signal)).unwrap_or(255)
 }

@@ -11,51 +11,35 @@ use std::{
     process::{Command, Output},
 };
 
-use super::{SandboxError, check, open_vswitch::OpenVswitch, require};
+use super::{check, open_vswitch::OpenVswitch, require};
 use crate::{
     LabError,
     probe::{ATTEMPTS, NOT_MEASURED, NOT_MEASURED_CODE},
 };
 
-/// Outcome of the outer half of a test.
-#[derive(Debug, PartialEq, Eq)]
-pub enum Isolation {
-    /// We are inside: the caller runs the body now.
-    RunBodyNow,
-    /// The body ran in the sandbox, and passed.
-    Passed,
-    /// This system cannot run the test. A warning was printed.
-    CannotRunHere,
-}
-
 /// Runs the test named `test` (its path in the test binary) in a sandbox; see [`crate::in_sandbox`].
+/// Returns whether this is the inner half, in which the caller runs the body.
 ///
 /// # Panics
 /// When the body fails, when the environment names an Open vSwitch that does not run, and, with `CI` set,
 /// when this system cannot run it: a test that did not run must not look green.
-pub fn run_isolated(test: &str) -> Isolation {
+pub fn run_isolated(test: &str) -> bool {
     if require().is_ok() {
         let hook = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
             print_logs();
             hook(panic);
         }));
-        return Isolation::RunBodyNow;
+        return true;
     }
     if let Err(error) = OpenVswitch::named() {
         panic!("{error}"); // this version was requested explicitly, so skipping would hide a failure
     }
-    let problems: Vec<String> = check().into_iter().filter_map(|finding| finding.problem).collect();
-    if !problems.is_empty() {
-        cannot_run(test, &problems.join("\n"));
-        return Isolation::CannotRunHere;
+    if !can_run() {
+        return false;
     }
-    let program = match lab_program() {
-        Ok(program) => program,
-        Err(error) => {
-            cannot_run(test, &error.to_string());
-            return Isolation::CannotRunHere;
-        }
+    let Ok(program) = lab_program().inspect_err(|error| cannot_run(test, &error.to_string())) else {
+        return false;
     };
     let own = std::env::current_exe().expect("a running test has an executable");
     for attempt in 1..=ATTEMPTS {
@@ -69,12 +53,12 @@ pub fn run_isolated(test: &str) -> Isolation {
         eprint!("{}{}", String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
         if status.code() != Some(NOT_MEASURED_CODE.into()) {
             assert!(status.success(), "{test} failed inside the sandbox ({status}); see its output above");
-            return Isolation::Passed;
+            return false;
         }
         report(&format!("{test}: the control pair lost probes in attempt {attempt} of {ATTEMPTS}"));
     }
     cannot_run(test, NOT_MEASURED);
-    Isolation::CannotRunHere
+    false
 }
 
 /// The logs vanish with the sandbox. A switch's log shows its real BFD states, which its database may lack.
@@ -109,6 +93,15 @@ pub fn cannot_run(test: &str, why: &str) {
     report(&banner);
 }
 
+/// Whether this system can run a laboratory. If not, the test [`cannot_run`].
+pub fn can_run() -> bool {
+    let problems: Vec<String> = check().into_iter().filter_map(|finding| finding.problem).collect();
+    if !problems.is_empty() {
+        cannot_run(std::thread::current().name().unwrap_or("a test"), &problems.join("\n"));
+    }
+    problems.is_empty()
+}
+
 /// Whether `asterismd` and `asterctl` exist, which other packages build. If not, the test [`cannot_run`].
 pub fn programs_are_built() -> bool {
     let missing =
@@ -130,18 +123,10 @@ fn report(line: &str) {
     }
 }
 
-/// The `asterism-lab` program: `ASTERISM_LAB_BIN`, or the one in the target directory that this executable
-/// came from.
-fn lab_program() -> Result<PathBuf, SandboxError> {
-    if let Some(path) = std::env::var_os("ASTERISM_LAB_BIN") {
-        return Ok(path.into());
-    }
-    let own = std::env::current_exe().map_err(SandboxError::io("finding the current executable"))?;
-    let mut dirs = own.ancestors().skip(1).take(2); // target/<profile>/deps/x or target/<profile>/x
-    dirs.find_map(|dir| Some(dir.join("asterism-lab")).filter(|file| file.is_file())).ok_or_else(|| {
-        let wanted = own.with_file_name("asterism-lab");
-        SandboxError::NoProgram { wanted: wanted.display().to_string() }
-    })
+/// The `asterism-lab` program: `ASTERISM_LAB_BIN`, or found like the other programs.
+fn lab_program() -> crate::Result<PathBuf> {
+    std::env::var_os("ASTERISM_LAB_BIN")
+        .map_or_else(|| crate::find_program("asterism-lab"), |path| Ok(path.into()))
 }
 
 /// Runs a closure returning `Result<(), impl Debug>` as the body of the enclosing `#[test]`, inside a
@@ -160,14 +145,11 @@ macro_rules! in_sandbox {
         let path = ::std::any::type_name_of_val(&here);
         // crate::module::test::here -> module::test, which is how the test harness calls it
         let test = path.split_once("::").map_or(path, |(_, rest)| rest).trim_end_matches("::here");
-        match $crate::sandbox::run_isolated(test) {
-            $crate::sandbox::Isolation::RunBodyNow => {
-                let body: fn() -> ::std::result::Result<(), $crate::LabError> = $body;
-                if let Err(error) = body() {
-                    $crate::sandbox::fail(&error);
-                }
+        if $crate::sandbox::run_isolated(test) {
+            let body: fn() -> ::std::result::Result<(), $crate::LabError> = $body;
+            if let Err(error) = body() {
+                $crate::sandbox::fail(&error);
             }
-            $crate::sandbox::Isolation::Passed | $crate::sandbox::Isolation::CannotRunHere => {}
         }
     }};
 }

@@ -81,7 +81,7 @@ impl Benchmark {
     fn run_steps(&self, kind: Hosts, steady: Duration) -> Result<()> {
         self.lab.init_cluster()?;
         self.step("all pools are added and their hosts listed", || self.add_pools())?;
-        self.step("a network over all pools has all of its objects", || self.create_network())?;
+        self.step("a network over all pools has all of its objects", || self.create(NETWORK, 1))?;
         if kind == Hosts::Real {
             self.step("all tunnels of the network are up at both ends", || {
                 let words = ["network", "update", NETWORK, "--wait", "verified", "--wait-timeout", "600s"];
@@ -94,10 +94,7 @@ impl Benchmark {
             Ok(())
         })?;
         self.step("one host's transport gets another address", || self.readdress())?;
-        self.step("another network", || {
-            self.create("green")?;
-            self.wait_for_objects(2)
-        })
+        self.step("another network", || self.create("green", 2))
     }
 
     /// Runs a step and prints its resource use.
@@ -140,26 +137,21 @@ impl Benchmark {
         (1..).zip(&self.pools).try_for_each(|(number, _)| self.lab.register_xapi_pool(number))?;
         let listed = |count: usize| (count == self.pools.len() * usize::from(self.hosts)).then_some(());
         wait::until("all hosts are listed", TIMEOUT, || {
-            let answer = self.lab.asterctl_ok(&["host", "list", "-o", "json"]);
-            let answer = answer?;
+            let answer = self.lab.asterctl_ok(&["host", "list", "-o", "json"])?;
             let count = answer.matches("\"standing\"").count();
             listed(count).ok_or_else(|| format!("{count} hosts"))
         })?;
         Ok(())
     }
 
-    fn create_network(&self) -> Result<()> {
-        self.create(NETWORK)?;
-        self.wait_for_objects(1)
-    }
-
-    fn create(&self, name: &str) -> Result<()> {
+    /// Creates the `count`th network, and waits for its objects.
+    fn create(&self, name: &str, count: usize) -> Result<()> {
         let pools: Vec<String> =
             (1..=self.pools.len()).map(|pool| format!("p{pool}:network={TRANSPORT_LABEL}")).collect();
         let pools = pools.iter().flat_map(|pool| ["--pool", pool]);
         let words = ["network", "create", name, "--wait", "committed"];
         self.lab.asterctl_ok(&words.into_iter().chain(pools).collect::<Vec<_>>())?;
-        Ok(())
+        self.wait_for_objects(count)
     }
 
     /// Waits until every pool has `networks` private networks with a plugged tunnel per host, and writes have
@@ -192,8 +184,7 @@ impl Benchmark {
         let address = Ipv4Addr::new(10, 20, 1, 255);
         pool.set_address(&host.host_name(), TRANSPORT_LABEL, Some((address.into(), 16)));
         wait::until("the controllers know the new address", TIMEOUT, || {
-            let shown = self.lab.asterctl_ok(&["host", "show", &host.to_string()]);
-            let shown = shown?;
+            let shown = self.lab.asterctl_ok(&["host", "show", &host.to_string()])?;
             if shown.contains(&address.to_string()) { Ok(()) } else { Err(shown) }
         })?;
         wait::pause(QUIET);

@@ -4,15 +4,13 @@
 
 use std::{fmt, time::Duration};
 
-use crate::address::HostName;
+use crate::{address::HostName, fabric::Underlay};
 
 /// One file: the laboratory's size, the steps and the promises.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scenario {
     /// The file name without its extension.
     pub name: String,
-    /// The comment at the head of the file, in one line.
-    pub about: String,
     /// Whether the scenario is too slow or too large for `make test`.
     pub is_bench_only: bool,
     pub size: LabSize,
@@ -57,7 +55,7 @@ pub enum Verb {
     },
     Host(HostVerb, HostRef),
     Path(Cable, HostRef, HostRef),
-    Cable(Cable, CableOf, HostRef),
+    Cable(Cable, Underlay, HostRef),
     Controllers(Power),
     Drain(HostRef),
     Undrain(HostRef),
@@ -104,13 +102,6 @@ pub enum HostVerb {
 pub enum Cable {
     Cut,
     Mend,
-}
-
-/// Which of a host's two cables.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CableOf {
-    Transport,
-    Management,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,19 +6,16 @@
 
 use std::{
     net::{SocketAddr, UdpSocket},
-    sync::{
-        Arc, Mutex, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
-    thread::{self, JoinHandle},
+    sync::{Arc, Mutex, PoisonError},
     time::{Duration, Instant},
 };
 
 use super::tally::Tally;
 use crate::{
-    error::{LabError, Result},
+    error::Result,
     probe::{Endpoint, open, readable},
     vm::Vm,
+    worker::{Ending, Worker},
 };
 
 /// UDP port on which numbered broadcasts are counted.
@@ -45,8 +42,7 @@ struct Shared {
 #[derive(Debug)]
 pub struct Broadcasters {
     shared: Arc<Mutex<Shared>>,
-    ending: Arc<AtomicBool>,
-    thread: Option<JoinHandle<()>>,
+    _worker: Worker,
 }
 
 struct Broadcaster {
@@ -66,13 +62,9 @@ impl Broadcasters {
             names.push((name, vm.spec().network.clone()));
         }
         let shared = Arc::new(Mutex::new(Shared { tally: Tally::new(names), stalls: Vec::new() }));
-        let ending = Arc::new(AtomicBool::new(false));
-        let (held, end) = (Arc::clone(&shared), Arc::clone(&ending));
-        let thread = thread::Builder::new()
-            .name("callers".into())
-            .spawn(move || run(&sockets, &held, &end))
-            .map_err(|source| LabError::io("starting the broadcasters", source))?;
-        Ok(Self { shared, ending, thread: Some(thread) })
+        let held = Arc::clone(&shared);
+        let worker = Worker::start("broadcasters", move |ending| run(&sockets, &held, &ending))?;
+        Ok(Self { shared, _worker: worker })
     }
 
     /// The end and the length of each scheduling stall of the thread since the last call.
@@ -86,19 +78,12 @@ impl Broadcasters {
     }
 }
 
-impl Drop for Broadcasters {
-    fn drop(&mut self) {
-        self.ending.store(true, Ordering::SeqCst);
-        drop(self.thread.take().map(JoinHandle::join));
-    }
-}
-
-fn run(sockets: &[Broadcaster], shared: &Mutex<Shared>, ending: &AtomicBool) {
+fn run(sockets: &[Broadcaster], shared: &Mutex<Shared>, ending: &Ending) {
     let start = Instant::now();
     let period = period(sockets.len());
     let mut number = 0;
     let mut last = start;
-    while !ending.load(Ordering::SeqCst) {
+    while !ending.is_requested() {
         let is_due = start.elapsed() >= period * number;
         if is_due {
             for (sender, broadcaster) in (0..).zip(sockets) {

@@ -19,11 +19,12 @@ use std::{collections::BTreeSet, time::Duration};
 
 use super::{
     ast::{
-        Cable, CableOf, HostRef, HostVerb, LabSize, Measure, NetworkSpec, Place, PoolRef, Power, Promise,
-        Scenario, Step, Verb,
+        Cable, HostRef, HostVerb, LabSize, Measure, NetworkSpec, Place, PoolRef, Power, Promise, Scenario,
+        Step, Verb,
     },
     cursor::Cursor,
 };
+use crate::fabric::Underlay;
 
 type Parsed<T> = Result<T, String>;
 
@@ -40,20 +41,7 @@ pub fn parse(name: &str, text: &str) -> Result<Scenario, String> {
         reader.line(line, content).map_err(|problem| format!("{name}:{line}: {problem}"))?;
     }
     let size = reader.size.ok_or_else(|| format!("{name}: no `lab` line; expected `lab pools=3 hosts=3`"))?;
-    let about = about(text);
-    Ok(Scenario {
-        name: name.to_owned(),
-        about,
-        is_bench_only: reader.is_bench_only,
-        size,
-        steps: reader.steps,
-    })
-}
-
-/// The comment that the file begins with.
-fn about(text: &str) -> String {
-    let lines = text.lines().map_while(|line| line.strip_prefix('#'));
-    lines.map(str::trim).collect::<Vec<_>>().join(" ")
+    Ok(Scenario { name: name.to_owned(), is_bench_only: reader.is_bench_only, size, steps: reader.steps })
 }
 
 #[derive(Default)]
@@ -194,8 +182,8 @@ fn options(words: &mut Cursor<'_>, known: &[&str]) -> Parsed<Vec<(String, String
 fn cable(what: Cable, words: &mut Cursor<'_>, names: &Names) -> Parsed<Verb> {
     match words.next("path, management or transport")?.as_str() {
         "path" => Ok(Verb::Path(what, who(words, names)?, who(words, names)?)),
-        "management" => Ok(Verb::Cable(what, CableOf::Management, who(words, names)?)),
-        "transport" => Ok(Verb::Cable(what, CableOf::Transport, who(words, names)?)),
+        "management" => Ok(Verb::Cable(what, Underlay::Management, who(words, names)?)),
+        "transport" => Ok(Verb::Cable(what, Underlay::Transport, who(words, names)?)),
         other => Err(format!("`{other}`: expected path, management or transport")),
     }
 }
@@ -351,7 +339,6 @@ promise settled within 10s
     #[test]
     fn a_file_is_read_as_it_is_meant() {
         let scenario = parse("example", EXAMPLE).unwrap();
-        assert_eq!(scenario.about, "A star-center dies; no controller runs.");
         assert_eq!(scenario.size, LabSize { pools: 3, hosts: 2, controllers: 3 });
         assert!(!scenario.is_bench_only);
         let verbs: Vec<&Verb> = scenario.steps.iter().map(|step| &step.verb).collect();

@@ -6,6 +6,7 @@ use super::{
     ast::{Promise, Scenario},
     outcome::Measured,
 };
+use crate::table::{median, sorted};
 
 /// The measurements of one event in all runs that reached it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -91,8 +92,8 @@ impl Series {
     }
 
     pub fn spread(&self, figure: Figure) -> Option<Spread> {
-        let figures = self.figures(figure);
-        Some(Spread { median: quantile(&figures, 0.5)?, worst: figures.into_iter().reduce(f64::max)? })
+        let figures = sorted(self.figures(figure));
+        figures.last().map(|worst| Spread { median: median(&figures), worst: *worst })
     }
 
     /// Runs in which every promise held.
@@ -143,16 +144,6 @@ impl Results {
     }
 }
 
-/// The quantile with linear interpolation; `None` for an empty list.
-fn quantile(figures: &[f64], share: f64) -> Option<f64> {
-    let mut sorted = figures.to_vec();
-    sorted.sort_by(f64::total_cmp);
-    let place = share * (sorted.len().checked_sub(1)? as f64);
-    let (low, high) = (place.floor(), place.ceil());
-    let value = |place: f64| sorted[place as usize];
-    Some(value(low) + (value(high) - value(low)) * (place - low))
-}
-
 fn float(value: u64) -> f64 {
     value as f64
 }
@@ -187,12 +178,5 @@ pub(super) mod tests {
         assert_eq!(results.broken(), ["death: a center dies, run 4: a gap"]);
         assert_eq!(results.series[1].spread(Figure::Gap), None, "no pair was probed");
         assert_eq!(results.series[1].label(), "it returns (4)");
-    }
-
-    #[test]
-    fn a_quantile_lies_between_two_values_in_proportion() {
-        assert_eq!(quantile(&[4.0, 1.0, 2.0], 0.5), Some(2.0));
-        assert_eq!(quantile(&[1.0, 2.0], 0.5), Some(1.5));
-        assert_eq!(quantile(&[], 0.5), None);
     }
 }

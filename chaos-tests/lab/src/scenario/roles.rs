@@ -5,57 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::Deserialize;
-
 use super::ast::{HostRef, Place, PoolRef};
-use crate::address::HostName;
+use crate::{address::HostName, answers::TopologyStatus};
 
-/// A network of `asterctl topology -o json`, as far as it is read.
-#[derive(Clone, Debug, Deserialize)]
-pub(super) struct Topology {
-    network: String,
-    resilience: String,
-    shape: Option<String>,
-    conversion: Option<Conversion>,
-    root: Option<String>,
-    next_pool: Option<serde_json::Value>,
-    stars: Vec<Star>,
-    links: Vec<Link>,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-struct Conversion {
-    stage: String,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-struct Star {
-    pool: String,
-    center: Option<Choice>,
-    standby: Option<String>,
-    next: Option<serde_json::Value>,
-    drain: Option<serde_json::Value>,
-    members: Vec<Member>,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-struct Choice {
-    holder: String,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-struct Member {
-    host: String,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-struct Link {
-    from: String,
-    to: String,
-    state: String,
-}
-
-impl Topology {
+impl TopologyStatus {
     /// The first reason why the network has not settled. `able` hosts may hold a role; the tunnels of
     /// `living` hosts must be up.
     pub(super) fn unsettled(&self, able: &BTreeSet<HostName>, living: &BTreeSet<HostName>) -> Option<String> {
@@ -102,7 +55,7 @@ pub(super) struct Roles {
 }
 
 impl Roles {
-    pub(super) fn of(topology: &Topology) -> Self {
+    pub(super) fn of(topology: &TopologyStatus) -> Self {
         let mut roles =
             Self { root: topology.root.as_deref().and_then(|root| root.parse().ok()), ..Self::default() };
         for star in &topology.stars {
@@ -184,7 +137,7 @@ mod tests {
 
     use super::*;
 
-    fn topology() -> Topology {
+    fn topology() -> TopologyStatus {
         let star = |pool: &str, center: &str, standby: &str, members: [&str; 3]| {
             let members = members.map(|host| json!({"host": host}));
             json!({"pool": pool, "center": {"holder": center}, "standby": standby, "next": null, "drain": null,

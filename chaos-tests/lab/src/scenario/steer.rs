@@ -20,7 +20,7 @@ impl Lab {
     /// # Errors
     /// When the controllers or a switch do not answer.
     pub fn detours(&self, network: &str) -> Result<Vec<(HostName, HostName)>> {
-        let (roles, id) = (Roles::of(&self.ask_json(&["topology", network])?), self.network(network)?.id);
+        let (roles, id) = (Roles::of(&self.topology(network)?), self.network(network)?.id);
         let runs = |name| self.host(name).is_ok_and(|host| host.state() == HostState::Running);
         let mut detours = Vec::new();
         for (host, peer) in roles.preferred_uplinks() {

@@ -4,25 +4,14 @@ use super::{
     outcome::Measured,
     results::{Figure, Results, Series},
 };
-use crate::probe::NOT_MEASURED;
+use crate::{probe::NOT_MEASURED, table::align};
 
 const HEAD: [&str; 9] =
     ["SCENARIO", "EVENT", "RUNS", "GAP MS", "LOST", "ROWS", "SETTLED MS", "TWICE", "PROMISES"];
 
 /// The table, with a legend under it and every promise that broke.
 pub fn table(results: &Results) -> String {
-    let rows: Vec<[String; 9]> = results.series.iter().map(cells).collect();
-    let width = |column: usize| {
-        let cells = rows.iter().map(|row| row[column].chars().count());
-        cells.chain([HEAD[column].len()]).max().unwrap_or(0)
-    };
-    let widths: Vec<usize> = (0..HEAD.len()).map(width).collect();
-    let line = |cells: &[String]| {
-        let padded = cells.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}"));
-        padded.collect::<Vec<_>>().join("  ").trim_end().to_owned() + "\n"
-    };
-    let mut text = line(&HEAD.map(str::to_owned));
-    text.extend(rows.iter().map(|row| line(row)));
+    let mut text = align(HEAD, results.series.iter().map(cells));
     text += "\nMedian / worst of all runs. GAP: longest gap between VMs on live hosts. LOST: probes lost by the \
      worst pair,\nsent every 10 ms. ROWS: OVSDB rows changed on all hosts, excluding fences. SETTLED: \
      time until roles were\nfilled and tunnels up. TWICE: duplicate frames in all runs.\n";

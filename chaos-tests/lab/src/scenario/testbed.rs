@@ -6,11 +6,13 @@ use std::{
 };
 
 use super::{
-    ast::{Cable, CableOf, HostRef, HostVerb, LabSize, NetworkSpec, Power, Scenario, Verb},
-    roles::{Roles, Topology},
+    ast::{Cable, HostRef, HostVerb, LabSize, NetworkSpec, Power, Scenario, Verb},
+    roles::Roles,
 };
 use crate::{
     address::HostName,
+    answers::TopologyStatus,
+    controller::Controller,
     error::{LabError, Result},
     fabric::{Loss, Underlay},
     host::{BridgeRef, Daemons, Host},
@@ -57,7 +59,7 @@ impl Testbed {
         if self.controllers_run
             && let Some((network, _)) = self.networks.first()
         {
-            self.roles = Roles::of(&self.lab.ask_json::<Topology>(&["topology", network])?);
+            self.roles = Roles::of(&self.lab.topology(network)?);
         }
         Ok(())
     }
@@ -93,12 +95,8 @@ impl Testbed {
             Verb::Host(verb, who) => self.apply_host_verb(*verb, self.host(who)?),
             Verb::Path(Cable::Cut, from, to) => self.lab.cut_path(self.host(from)?, self.host(to)?),
             Verb::Path(Cable::Mend, from, to) => self.lab.restore_path(self.host(from)?, self.host(to)?),
-            Verb::Cable(cable, which, who) => {
-                let underlay = match which {
-                    CableOf::Transport => Underlay::Transport,
-                    CableOf::Management => Underlay::Management,
-                };
-                let host = self.host(who)?;
+            Verb::Cable(cable, underlay, who) => {
+                let (host, underlay) = (self.host(who)?, *underlay);
                 match cable {
                     // A change of the link's state would make the userspace switch drop tunnel packets.
                     Cable::Cut if underlay == Underlay::Management => {
@@ -190,20 +188,17 @@ impl Testbed {
     }
 
     fn power(&mut self, power: Power) -> Result<()> {
-        if power == Power::Stop {
-            self.look()?;
-        }
-        let nodes: Vec<u8> = self.lab.controllers().map(crate::controller::Controller::node).collect();
-        for node in nodes {
-            match power {
-                Power::Stop => self.lab.controller_mut(node)?.kill()?,
-                Power::Start => self.lab.controller_mut(node)?.start()?,
+        match power {
+            Power::Stop => {
+                self.look()?;
+                self.lab.controllers_mut().try_for_each(Controller::kill)?;
+            }
+            Power::Start => {
+                self.lab.controllers_mut().try_for_each(Controller::start)?;
+                self.lab.wait_for_leader(TIMEOUT)?;
             }
         }
         self.controllers_run = power == Power::Start;
-        if self.controllers_run {
-            self.lab.wait_for_leader(TIMEOUT)?;
-        }
         Ok(())
     }
 
@@ -219,7 +214,7 @@ impl Testbed {
         let living = self.living();
         let able = &living - &self.drained;
         wait::until_every("all is settled", TIMEOUT, POLL_INTERVAL, || {
-            let pictures: Vec<Topology> = self.lab.ask_json_list(&["topology"])?;
+            let pictures: Vec<TopologyStatus> = self.lab.ask_json_list(&["topology"])?;
             let open = pictures.iter().find_map(|topology| topology.unsettled(&able, &living));
             match open {
                 Some(problem) => Err(problem),

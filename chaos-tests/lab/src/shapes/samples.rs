@@ -1,5 +1,7 @@
 //! Collects one value per round for each cell of a table, and formats medians and ratios. Pure.
 
+use asterism_lab::table::{median, sorted};
+
 /// The values of all rounds. Rows keep the order of their first value.
 #[derive(Default)]
 pub(super) struct Samples(Vec<Sample>);
@@ -53,16 +55,6 @@ impl Samples {
         }
         text
     }
-}
-
-pub(super) fn sorted(values: impl IntoIterator<Item = f64>) -> Vec<f64> {
-    let mut values = Vec::from_iter(values);
-    values.sort_by(f64::total_cmp);
-    values
-}
-
-pub(super) fn median(sorted: &[f64]) -> f64 {
-    sorted[(sorted.len() - 1) / 2].midpoint(sorted[sorted.len() / 2])
 }
 
 /// The 95 % confidence interval of the median, by the sign test. For few values it is their whole range.

@@ -10,13 +10,12 @@ use std::{
 };
 
 use anyhow::{Context, Result};
-use asterism_lab::{BridgeRef, HostName, Lab, Netns, VmSpec};
-
-use super::{
-    HOSTS, TIMEOUT, build_lab, create_both,
-    samples::{Samples, median, sorted},
-    vm_name,
+use asterism_lab::{
+    BridgeRef, HostName, Lab, Netns, VmSpec,
+    table::{median, sorted},
 };
+
+use super::{HOSTS, TIMEOUT, build_lab, create_both, samples::Samples, vm_name};
 
 /// `control` is a second plain tunnel. Its ratio shows the error of the method.
 pub(crate) const NETWORKS: [&str; 4] = ["plain", "control", "mesh", "stars"];

@@ -4,7 +4,7 @@
 
 use std::{
     collections::BTreeMap,
-    fs, io,
+    io,
     net::{SocketAddr, TcpListener},
     path::PathBuf,
     sync::{Arc, Mutex, PoisonError},
@@ -15,11 +15,12 @@ use asterism_xapi_sim::{
 };
 
 use crate::{
-    error::{LabError, Result},
-    host::{Host, OvsdbListen, SITE_NIC, site_bridge_commands},
+    error::Result,
+    files,
+    host::{Host, SITE_NIC, site_bridge_commands},
     netns::Netns,
     nic::Nic,
-    pki::OvsdbTls,
+    pki::Identity,
     tool::Tool,
 };
 
@@ -41,22 +42,19 @@ struct HostHandle {
     address: SocketAddr,
     dir: PathBuf,
     socket: PathBuf,
-    tls: OvsdbTls,
+    tls: Identity,
 }
 
 impl LabAgent {
     pub fn learn(&self, host: &Host) -> Result<()> {
-        let OvsdbListen::ConfiguredByPool(tls) = host.listens() else {
-            return Err(LabError::Invalid { what: format!("{} belongs to a static pool", host.name()) });
-        };
         let handle = HostHandle {
             netns: host.netns().clone(),
             address: SocketAddr::new(host.name().management().into(), 0),
             dir: host.dir().to_owned(),
             socket: host.database_socket(),
-            tls: tls.clone(),
+            tls: host.xapi_identity()?.clone(),
         };
-        self.lock().insert(super::label(host.name()), handle);
+        self.lock().insert(host.name().host_name(), handle);
         Ok(())
     }
 
@@ -78,21 +76,21 @@ impl LabAgent {
             .map(|it| it.netns.clone());
         let netns = netns
             .ok_or_else(|| io::Error::new(io::ErrorKind::AddrNotAvailable, "no host has that address"))?;
-        super::bind(&netns, address)
+        netns.enter(|| TcpListener::bind(address))?
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, HostHandle>> {
         self.hosts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn handle(&self, host: &AgentHost) -> std::result::Result<HostHandle, AgentError> {
+    fn handle(&self, host: &AgentHost) -> Result<HostHandle, AgentError> {
         self.lock()
             .get(&host.name)
             .cloned()
             .ok_or_else(|| AgentError(format!("there is no host {}", host.name)))
     }
 
-    fn vsctl(&self, host: &AgentHost, line: &str) -> std::result::Result<String, AgentError> {
+    fn vsctl(&self, host: &AgentHost, line: &str) -> Result<String, AgentError> {
         self.handle(host)?.vsctl(line).map_err(|error| AgentError(error.chain()))
     }
 }
@@ -111,7 +109,7 @@ impl HostHandle {
         if self.vsctl("get-manager")?.lines().any(|manager| manager == MANAGER) {
             return Ok(());
         }
-        let (key, cert) = (self.tls.identity.key.display(), self.tls.identity.cert.display());
+        let (key, cert) = (self.tls.key.display(), self.tls.cert.display());
         self.vsctl("emer-reset")?;
         let line = format!(
             "del-manager -- del-ssl -- set-ssl {key} {cert} {} -- set-manager {MANAGER}",
@@ -122,10 +120,9 @@ impl HostHandle {
 
     /// Keeps the CA of SDN controllers where Open vSwitch looks for it.
     fn keep(&self, authority: Option<&str>) -> Result<PathBuf> {
-        let file = super::authority_file(&self.dir);
+        let file = self.dir.join("sdn-controller-ca.pem");
         if let Some(pem) = authority {
-            fs::write(&file, pem)
-                .map_err(|source| LabError::io(format!("writing {}", file.display()), source))?;
+            files::write(&file, pem)?;
         }
         Ok(file)
     }
@@ -136,7 +133,7 @@ impl HostHandle {
 }
 
 impl HostAgent for LabAgent {
-    fn bridge_up(&self, host: &AgentHost, bridge: &Bridge) -> std::result::Result<(), AgentError> {
+    fn bridge_up(&self, host: &AgentHost, bridge: &Bridge) -> Result<(), AgentError> {
         let Bridge { name, network_uuid, hwaddr, mtu, kind } = bridge;
         let mark = format!("set Bridge {name} external_ids:xs-network-uuids={network_uuid}");
         let has_site = self.handle(host)?.netns.has_interface(SITE_NIC);
@@ -172,7 +169,7 @@ impl HostAgent for LabAgent {
         .map(drop)
     }
 
-    fn bridge_down(&self, host: &AgentHost, bridge: &str) -> std::result::Result<(), AgentError> {
+    fn bridge_down(&self, host: &AgentHost, bridge: &str) -> Result<(), AgentError> {
         // `bridge_up` could not create it again.
         if bridge == crate::TRANSPORT_BRIDGE {
             return Ok(());
@@ -180,7 +177,7 @@ impl HostAgent for LabAgent {
         self.vsctl(host, &format!("--if-exists del-br {bridge}")).map(drop)
     }
 
-    fn vif_up(&self, host: &AgentHost, vif: &VifPort) -> std::result::Result<(), AgentError> {
+    fn vif_up(&self, host: &AgentHost, vif: &VifPort) -> Result<(), AgentError> {
         let VifPort { name, bridge, vif_uuid, vm_uuid, network_uuid, mac, mtu: _ } = vif;
         let nic = self.nics().get(mac).cloned();
         let nic = nic.ok_or_else(|| AgentError(format!("no VM of the laboratory has the MAC {mac}")))?;
@@ -194,19 +191,15 @@ impl HostAgent for LabAgent {
         self.vsctl(host, &line).map(drop)
     }
 
-    fn vif_down(&self, host: &AgentHost, vif: &VifPort) -> std::result::Result<(), AgentError> {
+    fn vif_down(&self, host: &AgentHost, vif: &VifPort) -> Result<(), AgentError> {
         self.vsctl(host, &format!("--if-exists del-port {}", vif.name)).map(drop)
     }
 
-    fn sdn_authority(&self, host: &AgentHost, pem: Option<&str>) -> std::result::Result<(), AgentError> {
+    fn sdn_authority(&self, host: &AgentHost, pem: Option<&str>) -> Result<(), AgentError> {
         self.handle(host)?.keep(pem).map(drop).map_err(|error| AgentError(error.chain()))
     }
 
-    fn sdn_controller(
-        &self,
-        host: &AgentHost,
-        controller: Option<&SdnController>,
-    ) -> std::result::Result<(), AgentError> {
+    fn sdn_controller(&self, host: &AgentHost, controller: Option<&SdnController>) -> Result<(), AgentError> {
         let handle = self.handle(host)?;
         let done = match controller {
             Some(SdnController { mode: SdnMode::Passive, authority }) => handle.listen(authority.as_deref()),

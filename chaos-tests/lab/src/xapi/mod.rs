@@ -10,19 +10,15 @@
 mod agent;
 mod vms;
 
-use std::{
-    fs, io,
-    net::{IpAddr, TcpListener},
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::{net::IpAddr, sync::Arc};
 
 use asterism_xapi_sim::{HostSpec, Identity, Listen, PoolSpec, Simulator};
 
 use crate::{
     address::{HostName, PREFIX},
     error::{LabError, Result},
-    host::{Host, OvsdbListen},
+    files,
+    host::Host,
 };
 use agent::LabAgent;
 
@@ -85,11 +81,6 @@ impl std::fmt::Debug for XapiPool {
     }
 }
 
-/// A host's name in its pool.
-pub fn label(name: HostName) -> String {
-    format!("h{}", name.host)
-}
-
 /// The URL of a host's XAPI.
 pub fn url(name: HostName) -> String {
     format!("https://{}", name.management())
@@ -98,29 +89,9 @@ pub fn url(name: HostName) -> String {
 fn spec(host: &Host) -> Result<HostSpec> {
     let name = host.name();
     let address = |address| Some((IpAddr::V4(address), PREFIX));
-    let spec = HostSpec::new(&label(name), name.management().into())
+    let spec = HostSpec::new(&name.host_name(), name.management().into())
         .with_interface("eth0", address(name.transport()))
         .with_interface("eth1", address(name.management()));
-    Ok(spec.with_identity(identity(host)?))
-}
-
-fn identity(host: &Host) -> Result<Identity> {
-    let OvsdbListen::ConfiguredByPool(tls) = host.listens() else {
-        return Err(LabError::Invalid { what: format!("{} belongs to a static pool", host.name()) });
-    };
-    Ok(Identity { certificate: read(&tls.identity.cert)?, key: read(&tls.identity.key)? })
-}
-
-fn read(path: &Path) -> Result<String> {
-    fs::read_to_string(path).map_err(|source| LabError::io(format!("reading {}", path.display()), source))
-}
-
-/// Where a host keeps the CA that its pool installed for SDN controllers.
-fn authority_file(dir: &Path) -> PathBuf {
-    dir.join("sdn-controller-ca.pem")
-}
-
-/// A listener inside a namespace.
-fn bind(netns: &crate::netns::Netns, address: std::net::SocketAddr) -> io::Result<TcpListener> {
-    netns.enter(|| TcpListener::bind(address))?
+    let tls = host.xapi_identity()?;
+    Ok(spec.with_identity(Identity { certificate: files::read(&tls.cert)?, key: files::read(&tls.key)? }))
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use asterism_model::{NetworkId, target::bridge_name};
 use asterism_xapi_sim::{Database, Failure, Value};
 
-use super::{XapiPool, label};
+use super::XapiPool;
 use crate::{
     address::HostName,
     error::{LabError, Result},
@@ -24,7 +24,7 @@ impl XapiPool {
         let network = self.wait_for_network(vm, host)?;
         self.agent.learn_nic(vm.nic());
         self.register(vm, &network);
-        let (database, name) = (self.simulator.database(), label(host));
+        let (database, name) = (self.simulator.database(), host.host_name());
         let record = self.simulator.vm(vm.name());
         let state = database.text("VM", &record, "power_state");
         if state == "Running" && database.text("VM", &record, "resident_on") == self.simulator.host(&name) {
@@ -57,7 +57,7 @@ impl XapiPool {
     /// When the network does not reach the host within 60 s, or the move fails.
     pub(crate) fn migrate_vm(&self, vm: &Vm, to: HostName) -> Result<()> {
         self.wait_for_network(vm, to)?;
-        let moved = self.simulator.migrate_vm(vm.name(), &label(to));
+        let moved = self.simulator.migrate_vm(vm.name(), &to.host_name());
         moved.map_err(|failure| failed(vm, "moving", failure))
     }
 
@@ -73,7 +73,7 @@ impl XapiPool {
         networks: &BTreeMap<String, String>,
     ) -> Result<()> {
         to.agent.learn_nic(vm.nic());
-        let sent = self.simulator.send_vm(vm.name(), &to.simulator, &label(host), networks);
+        let sent = self.simulator.send_vm(vm.name(), &to.simulator, &host.host_name(), networks);
         sent.map_err(|failure| failed(vm, "migrating", failure))
     }
 
@@ -97,7 +97,8 @@ impl XapiPool {
         let database = self.simulator.database();
         let network = database.find("network", "bridge", &Value::text(&bridge));
         let network = network.ok_or_else(|| format!("p{} has no network {bridge}", host.pool))?;
-        let (record, pifs) = (self.simulator.host(&label(host)), database.texts("network", &network, "PIFs"));
+        let (record, pifs) =
+            (self.simulator.host(&host.host_name()), database.texts("network", &network, "PIFs"));
         let is_local = |pif: &String| database.text("PIF", pif, "host") == record;
         if pifs.iter().any(is_local) { Ok(network) } else { Err(format!("{bridge} has no PIF there")) }
     }

@@ -9,7 +9,10 @@ use std::{
 use asterism_lab::{BridgeRef, HostName, Lab, Result, TRANSPORT_BRIDGE, VmSpec, wait};
 use asterism_xapi_sim::Value;
 
-use super::stage::{self, PATIENCE, end_to_end};
+use super::{
+    stage::{self, PATIENCE, end_to_end},
+    xapi::call,
+};
 
 const POOLS: [u8; 2] = [1, 2];
 /// The first bridge name that XAPI allocates.
@@ -25,9 +28,6 @@ const CONTROLLER: &str = "xo:sdn-controller:private-network-uuid";
 fn make_as_plugin(lab: &Lab) -> Result<()> {
     for pool in POOLS {
         let xapi = lab.xapi(pool)?.simulator().clone();
-        let call = |method: &str, arguments: Vec<Value>| {
-            xapi.call(method, arguments).unwrap_or_else(|failure| panic!("{method}: {failure:?}"))
-        };
         let keys = [
             ("automatic", "false"),
             (CONTROLLER, UUID),
@@ -40,15 +40,15 @@ fn make_as_plugin(lab: &Lab) -> Result<()> {
             ("name_label".to_owned(), Value::text(LABEL)),
             ("other_config".to_owned(), Value::map(keys)),
         ]);
-        let network = call("network.create", vec![record]);
+        let network = call(&xapi, "network.create", vec![record]);
         let (transport, database) = (Value::text(TRANSPORT_BRIDGE), xapi.database());
         let transport = database.find("network", "bridge", &transport).expect("a transport");
         let pifs = database.texts("network", &transport, "PIFs");
         drop(database);
         for pif in pifs {
-            call("tunnel.create", vec![Value::text(pif), network.clone(), Value::text("vxlan")]);
+            call(&xapi, "tunnel.create", vec![Value::text(pif), network.clone(), Value::text("vxlan")]);
         }
-        call("SDN_controller.introduce", vec![Value::text("pssl"), Value::text(""), Value::Int(0)]);
+        call(&xapi, "SDN_controller.introduce", vec![Value::text("pssl"), Value::text(""), Value::Int(0)]);
     }
     let others = lab.host_names().into_iter().filter(|host| *host != CENTER);
     for (number, host) in others.enumerate() {
@@ -128,15 +128,7 @@ fn a_network_of_xen_orchestra_is_adopted_and_released_under_traffic() {
 
         // The pools get our CA, since their hosts listen for controllers: then all hosts can be seen.
         let adopt = ["adopt", "--pool", "p1", "--pool", "p2"];
-        wait::until("a dry run that finds the network", PATIENCE, || {
-            let shown = lab.asterctl(&adopt)?;
-            if shown.status.success() && shown.stdout.contains("adopted as") {
-                eprintln!("{}", shown.stdout);
-                Ok(())
-            } else {
-                Err(format!("{}{}", shown.stdout, shown.stderr))
-            }
-        })?;
+        eprintln!("{}", stage::wait_for_output(&lab, &adopt.join(" "), 0, "adopted as")?);
         let checked = lab.asterctl(&["pool", "check", "p1"])?.stdout;
         assert!(checked.contains("1 network of Xen Orchestra"), "{checked}");
         let alone = lab.asterctl(&["adopt", "--pool", "p1", "--yes"])?;
@@ -169,8 +161,6 @@ fn a_network_of_xen_orchestra_is_adopted_and_released_under_traffic() {
                 let ours = key(&lab, pool, "asterism-network")?;
                 ours.map(drop).ok_or_else(|| format!("p{pool} has none"))
             })?;
-        }
-        for pool in POOLS {
             wait::until("the plugin's key is removed", PATIENCE, || {
                 let theirs = key(&lab, pool, CONTROLLER)?;
                 theirs.map_or(Ok(()), |_| Err(format!("p{pool} has its key")))
@@ -189,9 +179,8 @@ fn a_network_of_xen_orchestra_is_adopted_and_released_under_traffic() {
 
         let mark = probe.mark();
         lab.asterctl_ok(&["network", "update", LABEL, "--resilience", "single", "--wait", "verified"])?;
-        wait::until("no standby is left, and the network is released", PATIENCE, || {
-            lab.asterctl_ok(&["release", LABEL]).map(drop).map_err(|error| error.chain())
-        })?;
+        // It is refused while a standby is left.
+        stage::wait_for_output(&lab, &format!("release {LABEL}"), 0, "")?;
         wait::until("the network is gone from here", PATIENCE, || {
             let networks = lab.asterctl_ok(&["network", "list"])?;
             if networks.contains(LABEL) { Err(networks) } else { Ok(()) }

@@ -1,14 +1,16 @@
 //! The CA with which XAPI hosts verify controllers is replaced under traffic: first by the operator, then by
 //! another client.
 
-use std::fs;
-
-use asterism_lab::{Authority, Keys, Lab, LabError, Result, wait};
+use asterism_lab::{
+    Authority, Keys, Lab, Result,
+    files::{read, write},
+    wait,
+};
 use asterism_xapi_sim::Value;
 
 use super::{
     stage::{self, CALM, PATIENCE, end_to_end},
-    xapi::cluster,
+    xapi::{call, cluster},
 };
 
 const FILE: &str = "sdn-controller-ca.pem";
@@ -26,14 +28,6 @@ fn wait_for_trust(lab: &Lab, what: &str, authority: &str) -> Result<()> {
         }
         Ok(())
     })
-}
-
-fn read(path: &std::path::Path) -> Result<String> {
-    fs::read_to_string(path).map_err(|source| LabError::io(format!("reading {}", path.display()), source))
-}
-
-fn write(path: &std::path::Path, text: &str) -> Result<()> {
-    fs::write(path, text).map_err(|source| LabError::io(format!("writing {}", path.display()), source))
 }
 
 #[test]
@@ -63,11 +57,8 @@ fn exclusive_xapi_hosts_stay_connected_while_the_controllers_ca_changes() {
         let theirs = read(&theirs.issue("plugin", &[], &[])?.ca)?;
         for pool in POOLS {
             let xapi = lab.xapi(pool)?.simulator().clone();
-            let call = |method: &str, arguments: Vec<Value>| {
-                xapi.call(method, arguments).unwrap_or_else(|failure| panic!("{method}: {failure:?}"))
-            };
-            call("pool.certificate_uninstall", vec![Value::text(FILE)]);
-            call("pool.certificate_install", vec![Value::text(FILE), Value::text(&theirs)]);
+            call(&xapi, "pool.certificate_uninstall", vec![Value::text(FILE)]);
+            call(&xapi, "pool.certificate_install", vec![Value::text(FILE), Value::text(&theirs)]);
         }
         wait_for_trust(&lab, "ours again", &new)?;
         stage::replace_leader(&mut lab)?;

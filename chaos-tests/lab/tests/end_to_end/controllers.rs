@@ -31,15 +31,10 @@ fn exclusive_a_restart_of_all_controllers_loses_no_packet_and_writes_no_row() {
         let revision = lab.wait_for_all_replicas(PATIENCE)?;
         let before = Before::look(&lab)?;
         let killed = probe.mark();
-        let nodes: Vec<u8> = lab.controllers().map(Controller::node).collect();
-        for node in &nodes {
-            lab.controller_mut(*node)?.kill()?;
-        }
+        lab.controllers_mut().try_for_each(Controller::kill)?;
         // Nobody leads: the networks forward by themselves.
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
-        for node in &nodes {
-            lab.controller_mut(*node)?.start()?;
-        }
+        lab.controllers_mut().try_for_each(Controller::start)?;
         wait::until("hosts and networks are healthy", PATIENCE, || {
             let found = lab.asterctl(&["check", "hosts", "networks"])?;
             assert_ne!(found.code(), 9, "what the new leader has not seen is not critical: {found:?}");

@@ -2,7 +2,7 @@
 
 use asterism_lab::{Lab, Result, controller_address, wait};
 
-use super::stage::{Before, PATIENCE, end_to_end};
+use super::stage::{Before, PATIENCE, end_to_end, log_of};
 
 const NETWORK: &str = "red";
 const HOSTS: u8 = 3;
@@ -41,7 +41,7 @@ fn a_leader_cut_off_from_its_followers_is_refused_by_the_hosts_and_steps_down() 
         // never arrives.
         let refused = wait_for_refusals(&lab, old, 1)?;
         wait::until("the old leader steps down", PATIENCE, || {
-            let log = log_of(&lab, old)?;
+            let log = log_of(&lab, old);
             let output = ["transaction fenced", "stepping down"].map(|words| log.matches(words).count());
             if output.into_iter().all(|count| count > 0) { Ok(()) } else { Err(format!("{output:?}")) }
         })?;
@@ -87,8 +87,7 @@ fn writes_in_flight(lab: &mut Lab) -> Result<(u8, Before)> {
 
 fn wait_for_phase(lab: &Lab, phase: &str) -> Result<()> {
     wait::until(format!("every host is {phase}"), PATIENCE, || {
-        let statuses = lab.hosts().map(|host| lab.host_status(host.name())).collect::<Result<Vec<_>>>();
-        let statuses = statuses?;
+        let statuses = lab.hosts().map(|host| lab.host_status(host.name())).collect::<Result<Vec<_>>>()?;
         let all = statuses.iter().all(|status| status.phase == phase);
         if all { Ok(()) } else { Err(format!("{statuses:?}")) }
     })
@@ -119,7 +118,7 @@ fn wait_for_refusals(lab: &Lab, old: u8, hosts: u8) -> Result<usize> {
         if refusing >= usize::from(hosts) {
             return Ok(refused.iter().sum());
         }
-        Err(format!("{refused:?}; its log:\n{}", log_of(lab, old)?))
+        Err(format!("{refused:?}; its log:\n{}", log_of(lab, old)))
     })
 }
 
@@ -130,10 +129,4 @@ fn assert_follows(lab: &Lab, old: u8) -> Result<()> {
         role => Err(format!("{role:?}")),
     })?;
     lab.wait_for_all_replicas(PATIENCE).map(drop)
-}
-
-fn log_of(lab: &Lab, node: u8) -> Result<String> {
-    let file = lab.dir().join(format!("c{node}/asterismd.log"));
-    std::fs::read_to_string(&file)
-        .map_err(|source| asterism_lab::LabError::io(format!("reading {}", file.display()), source))
 }

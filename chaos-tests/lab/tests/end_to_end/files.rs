@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use asterism_lab::{HostName, Lab, Result, TRANSPORT_BRIDGE, XAPI_PASSWORD, wait};
+use asterism_lab::{HostName, Lab, Result, XAPI_PASSWORD};
 
 use super::stage::{self, PATIENCE, end_to_end};
 
@@ -102,19 +102,14 @@ fn edited_files_are_previewed_and_applied_as_a_whole() {
         assert_eq!(lab.asterctl(&["export", "--dir", &directory(&lab)])?.code(), 2);
         apply(&lab, &["--dry-run", "--prune"], 0, &["no changes"])?;
 
-        let label = {
-            let database = lab.xapi(1)?.simulator().database();
-            let mut networks = database.refs("network").into_iter();
-            let network = networks.find(|it| database.text("network", it, "bridge") == TRANSPORT_BRIDGE);
-            database.text("network", &network.expect("the pool has a transport"), "name_label").to_owned()
-        };
+        let label = "Pool-wide network associated with eth0";
         let p2 = ", p2: {transport: storage}";
         let blue = format!(
             "networks:\n- name: blue\n  mtu: 20000\n  pools: {{p1: {{xapi_network: {label:?}}}{p2}}}"
         );
         write(&lab, "networks.yaml", &blue);
         edit(&lab, "settings.yaml", "4000", "3000");
-        stage::wait_for_output(&lab, "pool show p1", 0, &label)?;
+        stage::wait_for_output(&lab, "pool show p1", 0, label)?;
         apply(&lab, &[], 3, &["networks.yaml:3:3: network/blue: mtu"])?;
         edit(&lab, "networks.yaml", "20000", "1400");
         let preview = apply(&lab, &["--dry-run"], 10, &["bfd_budget: 4000 -> 3000", "+ network/blue"])?;
@@ -143,9 +138,6 @@ fn edited_files_are_previewed_and_applied_as_a_whole() {
         lab.unplug_vms(HostName::new(2, 1))?;
         apply(&lab, &["--prune", "--allow-mass-removal"], 0, &["- host/p2/h1", "- pool/p2"])?;
         apply(&lab, &["--prune", "--dry-run"], 0, &["no changes"])?;
-        wait::until("the pool is forgotten", PATIENCE, || {
-            let shown = lab.asterctl(&["pool", "show", "p2"])?;
-            if shown.code() == 4 { Ok(()) } else { Err(shown.stdout) }
-        })
+        stage::wait_for_output(&lab, "pool show p2", 4, "").map(drop)
     });
 }

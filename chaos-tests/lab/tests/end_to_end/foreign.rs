@@ -44,7 +44,7 @@ fn rows_of_others_are_untouched_while_networks_come_are_rewired_and_go() {
         assert_eq!(foreign_rows(&lab)?, plugged, "the network was deleted");
         for host in &hosts {
             lab.host(*host)?.vsctl().run(&format!("del-port vm-blue-{}", host.flat()))?;
-            wait_for_no_bridge(&lab, *host, id)?;
+            lab.host(*host)?.vsctl().wait_for_no_bridge(id, PATIENCE)?;
         }
         assert_eq!(foreign_rows(&lab)?, before, "the last bridge is gone");
         Ok(())
@@ -114,14 +114,5 @@ fn wait_for_no_tunnels(lab: &Lab, network: u32) -> Result<()> {
         let left = rows.iter().filter(|(_, rows)| !rows.tunnels(network).is_empty());
         let left: Vec<String> = left.map(|(host, _)| host.to_string()).collect();
         if left.is_empty() { Ok(()) } else { Err(left.join(", ")) }
-    })
-}
-
-fn wait_for_no_bridge(lab: &Lab, host: HostName, network: u32) -> Result<()> {
-    let vsctl = lab.host(host)?.vsctl();
-    wait::until(format!("the bridge leaves {host}"), PATIENCE, || match vsctl.bridge_of(network) {
-        Ok(None) => Ok(()),
-        Ok(Some(bridge)) => Err(format!("{bridge} is there")),
-        Err(error) => Err(error.chain()),
     })
 }

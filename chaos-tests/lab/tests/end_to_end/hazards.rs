@@ -38,10 +38,7 @@ fn is_plugged(xapi: &Simulator, host: &str, network: &str) -> bool {
 fn wait_for_tunnels(xapi: &Simulator, network: &str, count: usize) -> Result<()> {
     wait::until(format!("{network} has {count} tunnels"), PATIENCE, || {
         let database = xapi.database();
-        let found = database
-            .refs("network")
-            .into_iter()
-            .find(|it| database.text("network", it, "name_label") == network);
+        let found = database.find_by_name("network", network);
         let found = found.map(|it| database.texts("network", &it, "PIFs").len());
         if found == Some(count) { Ok(()) } else { Err(format!("{found:?}")) }
     })
@@ -156,7 +153,7 @@ fn a_second_tunnel_a_lost_listener_and_a_locked_pif_are_named_with_their_remedie
         wait_for_output(&lab, "network delete blue --wait-timeout 10s", 8, &remedy)?;
         wait_for_output(&lab, "check pools", WARNING, &remedy)?;
         lock(false);
-        Objects { networks: 0, ..Objects::whole(0) }.wait(&lab, 1)
+        Objects::NONE.wait(&lab, 1)
     });
 }
 

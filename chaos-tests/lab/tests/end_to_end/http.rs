@@ -107,15 +107,15 @@ fn install(kind: &str) -> bool {
 
 /// The command that runs a module or class of Python tests.
 fn checks(lab: &Lab, name: &str) -> Result<Tool> {
-    let python = Tool::new(format!("{TOOLS}/http-python/bin/python"))
+    Ok(Tool::new(format!("{TOOLS}/http-python/bin/python"))
         .args(["-B", "-m", "unittest", name])
         .env("PYTHONPATH", format!("{CRATE}/tests/http_clients"))
         .env("ASTERCTL", find_program("asterctl")?)
         .env("TOOLS", TOOLS)
         .current_dir(lab.dir())
         .inside(lab.operator().netns())
-        .deadline(DEADLINE);
-    Ok(lab.operator_environment().into_iter().fold(python, |python, (key, value)| python.env(key, value)))
+        .deadline(DEADLINE)
+        .envs(lab.operator_environment()))
 }
 
 fn run(checks: Tool) -> Result<()> {

@@ -15,8 +15,7 @@ const IN_XAPI: u8 = 120;
 fn queries_are_correct_after_each_migration_among_200_vms() {
     end_to_end!(|| {
         let mut lab = stage::xapi_cluster(2, 1, 1)?;
-        let [p1, p2] = [1, 2].map(|pool| lab.attachment(pool));
-        lab.asterctl_ok(&["network", "create", "blue", "--pool", &p1, "--pool", &p2, "--wait", "verified"])?;
+        lab.create_network("blue", &[1, 2], &["--wait", "verified"])?;
         lab.add_vms((1..=VMS).map(vm))?;
         for VmSpec { name, cidr, .. } in (1..=IN_XAPI).map(vm) {
             lab.xapi(1)?.simulator().report_addresses(&name, &[("0/ipv4/0", &cidr.address.to_string())]);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use asterism_lab::{HostName, wait};
+use asterism_lab::HostName;
 use asterism_xapi_sim::{Effect, Failure, Fault, ImportOptions};
 
 use super::stage::{self, CALM, PATIENCE, end_to_end};
@@ -63,7 +63,7 @@ fn a_vm_that_is_imported_in_another_pool_talks_once_its_network_spans_that_pool(
         let hosts = [HostName::new(1, 1), HostName::new(1, 2)];
         hosts.iter().try_for_each(|host| lab.unplug_vms(*host))?;
         lab.asterctl_ok(&["network", "update", BLUE, "--remove-pool", "p1"])?;
-        Objects { networks: 0, tunnels: 0, active: 0, plugged: 0, controllers: 1 }.wait(&lab, 1)?;
+        Objects::NONE.wait(&lab, 1)?;
 
         let (from, to) = (lab.xapi(2)?.simulator().clone(), lab.xapi(1)?.simulator().clone());
         let vm = format!("{BLUE}-{}", HostName::new(2, 1).flat());
@@ -73,12 +73,8 @@ fn a_vm_that_is_imported_in_another_pool_talks_once_its_network_spans_that_pool(
         let interfaces = || to.database().texts("VM", &imported, "VIFs");
         let had = interfaces();
         assert_eq!(had.len(), 1);
-        wait::until("the VM is named with what to do", PATIENCE, || {
-            let expected =
-                format!("VM {vm} has an interface on it: `asterctl network update {BLUE} --pool p1:");
-            let status = lab.asterctl_ok(&["status"])?;
-            if status.contains(&expected) { Ok(()) } else { Err(status) }
-        })?;
+        let expected = format!("VM {vm} has an interface on it: `asterctl network update {BLUE} --pool p1:");
+        stage::wait_for_output(&lab, "status", 0, &expected)?;
 
         let attached = lab.attachment(1);
         lab.asterctl_ok(&["network", "update", BLUE, "--pool", &attached, "--wait", "verified"])?;
@@ -96,9 +92,8 @@ fn a_vm_that_is_imported_in_another_pool_talks_once_its_network_spans_that_pool(
 fn a_pool_that_is_removed_right_after_its_networks_keeps_nothing_of_them() {
     end_to_end!(|| {
         let lab = stage::xapi_cluster(1, 1, 1)?;
-        let attached = lab.attachment(1);
         for network in [BLUE, "green"] {
-            lab.asterctl_ok(&["network", "create", network, "--pool", &attached, "--wait", "verified"])?;
+            lab.create_network(network, &[1], &["--wait", "verified"])?;
         }
         let busy = Effect::Fail(Failure::new("OTHER_OPERATION_IN_PROGRESS", ["tunnel"]));
         lab.xapi(1)?.simulator().inject(Fault::new(busy).of_method("tunnel.destroy").times(6));
@@ -106,8 +101,7 @@ fn a_pool_that_is_removed_right_after_its_networks_keeps_nothing_of_them() {
             lab.asterctl_ok(&["network", "delete", network, "--wait", "committed"])?;
         }
         lab.asterctl_ok(&["pool", "remove", "p1"])?;
-        let none = Objects { networks: 0, tunnels: 0, active: 0, plugged: 0, controllers: 1 };
-        assert_eq!(Objects::of(&lab, 1)?, none);
+        assert_eq!(Objects::of(&lab, 1)?, Objects::NONE);
         Ok(())
     });
 }

@@ -1,7 +1,5 @@
 //! All controllers' disks are reverted. The hosts' fences reveal the data loss, and an operator accepts it.
 
-use asterism_lab::wait;
-
 use super::{
     recovery::copy_disks,
     stage::{self, Before, CALM, PATIENCE, end_to_end},
@@ -23,11 +21,7 @@ fn exclusive_data_loss_is_reported_and_blocks_writes_until_it_is_accepted() {
         let (before, reverted) = (Before::look(&lab)?, probe.mark());
         copy_disks(&mut lab, &[1, 2, 3], "saved", "data")?;
 
-        wait::until("the loss is reported", PATIENCE, || {
-            let status = lab.asterctl(&["status"]).map_err(|error| error.to_string())?;
-            let is_reported = status.stdout.contains("acknowledged changes are lost");
-            if is_reported { Ok(()) } else { Err(status.stdout) }
-        })?;
+        stage::wait_for_text(&lab, "status", "acknowledged changes are lost")?;
         let refused = lab.asterctl(&["pool", "add", "p9"])?;
         assert_ne!(refused.status.code(), Some(0), "{}", refused.stdout);
 

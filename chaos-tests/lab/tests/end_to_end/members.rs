@@ -2,7 +2,7 @@
 
 use asterism_lab::{Lab, Result, wait};
 
-use super::stage::{self, Before, CALM, PATIENCE, end_to_end};
+use super::stage::{self, Before, CALM, PATIENCE, end_to_end, log_of};
 
 const NETWORK: &str = "blue";
 /// The first epoch of the second timeline.
@@ -137,8 +137,4 @@ fn wait_for_timeline(lab: &Lab) -> Result<()> {
         let all = fences.len() == lab.hosts().count() && fences.values().all(|fence| fence.epoch > TIMELINE);
         if all { Ok(()) } else { Err(format!("{fences:?}")) }
     })
-}
-
-fn log_of(lab: &Lab, node: u8) -> String {
-    std::fs::read_to_string(lab.dir().join(format!("c{node}/asterismd.log"))).unwrap_or_default()
 }

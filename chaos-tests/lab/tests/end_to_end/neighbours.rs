@@ -14,11 +14,7 @@ fn a_network_takes_no_key_that_another_controllers_tunnel_has() {
         let mut lab = stage::cluster(1, 2)?;
         let hosts = lab.host_names();
         for (host, peer) in [(hosts[0], hosts[1]), (hosts[1], hosts[0])] {
-            lab.host(host)?.vsctl().run(&format!(
-                "add-br old -- set bridge old datapath_type=netdev -- add-port old xo -- \
-                 set interface xo type=vxlan options:remote_ip={} options:key=1",
-                peer.transport()
-            ))?;
+            add_bridge_with_key(lab.host(host)?, "old", peer)?;
             let bridge = BridgeRef::Named("old".into());
             lab.add_vm(VmSpec { bridge, ..stage::vm("old", 0, host) })?;
         }
@@ -52,16 +48,10 @@ fn assert_conflict_is_reported(lab: &Lab, host: HostName, peer: HostName) -> Res
         key.trim()
     ))?;
     lab.asterctl_ok(&["cluster", "settings", "--mode", "active"])?;
-    let says = |command: &str, what: &str| {
-        wait::until(format!("`{command}` says {what}"), PATIENCE, || {
-            let output = lab.asterctl(&[command])?;
-            if output.stdout.contains(what) { Ok(()) } else { Err(output.stdout) }
-        })
-    };
-    says("verify", "tunnel t9, which is not Asterism's")?;
-    says("doctor", "`ovs-vsctl del-port t9` on p1/h1")?;
+    stage::wait_for_text(lab, "verify", "tunnel t9, which is not Asterism's")?;
+    stage::wait_for_text(lab, "doctor", "`ovs-vsctl del-port t9` on p1/h1")?;
     vsctl.run("del-port t9")?;
-    says("verify", "all is well")
+    stage::wait_for_text(lab, "verify", "all is well")
 }
 
 /// One has a key for each network, as Xen Orchestra's plugin does, and the other has flows choose keys, as
@@ -72,7 +62,7 @@ fn networks_of_two_other_controllers_have_no_outage_while_ours_comes_changes_and
         let mut lab = stage::cluster(1, 2)?;
         let hosts = lab.host_names();
         for (host, peer) in [(hosts[0], hosts[1]), (hosts[1], hosts[0])] {
-            add_bridge_with_key(lab.host(host)?, peer)?;
+            add_bridge_with_key(lab.host(host)?, "keyed", peer)?;
             add_bridge_with_flows(lab.host(host)?, peer)?;
             for name in ["keyed", "flows"] {
                 let bridge = BridgeRef::Named(name.into());
@@ -96,9 +86,9 @@ fn networks_of_two_other_controllers_have_no_outage_while_ours_comes_changes_and
     });
 }
 
-fn add_bridge_with_key(host: &Host, peer: HostName) -> Result<()> {
+fn add_bridge_with_key(host: &Host, bridge: &str, peer: HostName) -> Result<()> {
     let line = format!(
-        "add-br keyed -- set bridge keyed datapath_type=netdev -- add-port keyed xo -- \
+        "add-br {bridge} -- set bridge {bridge} datapath_type=netdev -- add-port {bridge} xo -- \
          set interface xo type=vxlan options:remote_ip={} options:key=1",
         peer.transport()
     );
@@ -176,13 +166,8 @@ fn send_bfd(lab: &Lab) -> Result<()> {
 /// How often each tunnel's state changed.
 fn changes_of_bfd(lab: &Lab) -> Result<Vec<String>> {
     let of_host = |host: &asterism_lab::Host| {
-        host.vsctl().run("--bare --columns=name,bfd_status find Interface type=vxlan").map(|found| {
-            found
-                .split_whitespace()
-                .filter(|word| word.starts_with("flap_count"))
-                .collect::<Vec<_>>()
-                .join(" ")
-        })
+        let found = host.vsctl().run("--bare --columns=name,bfd_status find Interface type=vxlan")?;
+        Ok(Vec::from_iter(found.split_whitespace().filter(|word| word.starts_with("flap_count"))).join(" "))
     };
     lab.hosts().map(of_host).collect()
 }

@@ -12,7 +12,7 @@ use asterism_xapi_sim::{ImportOptions, Simulator, Value};
 
 use super::orchestra::Client;
 use super::stage::{self, CALM, PATIENCE, end_to_end};
-use super::xapi::{BLUE, Objects, cluster};
+use super::xapi::{BLUE, Objects, call, cluster};
 
 const RED: &str = "red";
 /// XAPI pools.
@@ -149,11 +149,6 @@ fn no_pair(_: &Flow) -> bool {
 
 fn of(vm: &str) -> impl Fn(&Flow) -> bool {
     move |flow| flow.from == vm || flow.to == vm
-}
-
-/// Calls XAPI as Xen Orchestra or `xe` would. The call must succeed.
-fn call(xapi: &Simulator, method: &str, arguments: Vec<Value>) -> Value {
-    xapi.call(method, arguments).unwrap_or_else(|failure| panic!("{method}: {failure}"))
 }
 
 /// Asterism reverts changes of its own fields and keeps the others. For another MTU, Xen Orchestra unplugs

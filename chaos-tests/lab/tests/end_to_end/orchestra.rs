@@ -2,12 +2,10 @@
 //! begins again whenever its session ends. It records deleted private networks.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use asterism_lab::{HostName, Lab, Netns, Result, Tool, XAPI_PASSWORD, XAPI_USER, wait};
+use asterism_lab::{Ending, HostName, Lab, Netns, Result, Tool, Worker, XAPI_PASSWORD, XAPI_USER, wait};
 use serde_json::{Value, json};
 
 /// Xen Orchestra waits for a minute; a test wants to end sooner.
@@ -19,8 +17,7 @@ const CLASSES: [&str; 7] = ["pool", "host", "network", "PIF", "VIF", "VM", "tunn
 /// Follows a pool until it is dropped.
 pub(crate) struct Client {
     seen: Arc<Mutex<Seen>>,
-    ending: Arc<AtomicBool>,
-    thread: Option<JoinHandle<()>>,
+    _worker: Worker,
 }
 
 #[derive(Default)]
@@ -36,16 +33,15 @@ struct Seen {
 
 impl Client {
     pub(crate) fn follow(lab: &Lab, pool: u8) -> Result<Self> {
-        let (seen, ending) = (Arc::new(Mutex::new(Seen::default())), Arc::new(AtomicBool::new(false)));
+        let seen = Arc::new(Mutex::new(Seen::default()));
         let master = HostName::new(pool, 1).management().to_string();
-        let follower =
-            Follower { netns: lab.netns("operator")?, seen: Arc::clone(&seen), ending: Arc::clone(&ending) };
-        let thread = thread::spawn(move || follower.work(master));
+        let (netns, shared) = (lab.netns("operator")?, Arc::clone(&seen));
+        let worker = Worker::start("client", |ending| Follower { netns, seen: shared, ending }.work(master))?;
         wait::until("a client has read the pool", Duration::from_secs(20), || {
             let sessions = seen.lock().unwrap_or_else(PoisonError::into_inner).sessions;
             if sessions > 0 { Ok(()) } else { Err("no session".into()) }
         })?;
-        Ok(Self { seen, ending, thread: Some(thread) })
+        Ok(Self { seen, _worker: worker })
     }
 
     /// Labels of the private networks deleted since the last call, in order.
@@ -60,22 +56,15 @@ impl Client {
     }
 }
 
-impl Drop for Client {
-    fn drop(&mut self) {
-        self.ending.store(true, Ordering::SeqCst);
-        drop(self.thread.take().map(JoinHandle::join));
-    }
-}
-
 struct Follower {
     netns: Netns,
     seen: Arc<Mutex<Seen>>,
-    ending: Arc<AtomicBool>,
+    ending: Ending,
 }
 
 impl Follower {
     fn work(&self, mut master: String) {
-        while !self.ending.load(Ordering::SeqCst) {
+        while !self.ending.is_requested() {
             // A slave names the master, and everything else passes.
             match self.session(&master) {
                 Err(Some(error)) if error["message"] == "HOST_IS_SLAVE" => {
@@ -104,7 +93,7 @@ impl Follower {
                 self.seen().begin(&records);
             }
         }
-        while !self.ending.load(Ordering::SeqCst) {
+        while !self.ending.is_requested() {
             let batch = call("event.from", json!([session, CLASSES, token, EVENTS_S]))?;
             self.seen().follow(batch["events"].as_array().map_or(&[], Vec::as_slice));
             token = batch["token"].clone();

@@ -25,7 +25,7 @@ fn exclusive_vms_pause_under_half_a_second_when_a_host_changes_its_address() {
             let now = moved(*host);
             lab.add_address(*host, now)?;
             let began = probe.mark();
-            update(&lab, *host, &["--transport", &format!("{TRANSPORT}={now}"), "--wait", "verified"])?;
+            lab.ctl(&format!("host update {host} --transport {TRANSPORT}={now} --wait verified"))?;
             lab.host_mut(*host)?.remove_address(host.transport())?;
             probe.report(began).check_gaps(LONGEST)?;
         }
@@ -47,11 +47,7 @@ fn exclusive_vms_pause_under_half_a_second_when_a_host_changes_its_address() {
         lab.add_address(host, host.transport())?;
         let began = probe.mark();
         let transport = format!("{TRANSPORT}={}", host.transport());
-        update(
-            &lab,
-            host,
-            &["--ovsdb", &format!("tcp:{place}"), "--transport", &transport, "--wait", "verified"],
-        )?;
+        lab.ctl(&format!("host update {host} --ovsdb tcp:{place} --transport {transport} --wait verified"))?;
         lab.host_mut(host)?.remove_address(moved(host))?;
         probe.report(began).check_gaps(LONGEST)?;
         let shown = lab.asterctl_ok(&["host", "show", &host.to_string()])?;
@@ -69,7 +65,7 @@ fn a_host_behind_nat_is_reached_at_its_outside_address() {
         // This gives the peers a neighbour entry. No packet arrives with this address.
         lab.add_address(hosts[0], outside)?;
         start_nat(&lab, hosts[0], outside, hosts[1])?;
-        update(&lab, hosts[0], &["--transport", &format!("{TRANSPORT},outside={outside}")])?;
+        lab.ctl(&format!("host update {} --transport {TRANSPORT},outside={outside}", hosts[0]))?;
         lab.create_network(NETWORK, &[1], &["--wait", "verified"])?;
         stage::add_vms(&mut lab, NETWORK, &hosts)?;
         let probe = stage::probe(&lab)?;
@@ -107,12 +103,6 @@ fn start_nat(lab: &Lab, host: HostName, outside: Ipv4Addr, peer: HostName) -> Re
         }}\n"
     );
     Tool::new("nft").args(["-f", "-"]).inside(router).input(rules).run("starting NAT").map(drop)
-}
-
-fn update(lab: &Lab, host: HostName, options: &[&str]) -> Result<String> {
-    let host = host.to_string();
-    let words: Vec<&str> = ["host", "update", &host].into_iter().chain(options.iter().copied()).collect();
-    lab.asterctl_ok(&words)
 }
 
 /// An unused address.

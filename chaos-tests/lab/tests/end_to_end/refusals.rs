@@ -145,8 +145,7 @@ fn assert_strangers_are_not_permitted(lab: &Lab) -> Result<()> {
         let files = [("--ca", &ca), ("--cert", &cert), ("--key", &key)];
         let tool = Tool::new(find_program("asterctl")?).args(["pool", "add", "mine"]);
         let tool = files.into_iter().fold(tool, |tool, (option, file)| tool.arg(option).arg(file));
-        let tool =
-            lab.operator_environment().into_iter().fold(tool, |tool, (key, value)| tool.env(key, value));
+        let tool = tool.envs(lab.operator_environment());
         let output = tool.inside(&lab.netns("operator")?).output("asking as a stranger")?;
         assert_refused(&format!("{}", cert.display()), &output, NOT_PERMITTED, &["certificate", sentence]);
     }

@@ -47,6 +47,19 @@ pub(crate) fn wait_for_output(lab: &Lab, command: &str, code: i32, expected: &st
     })
 }
 
+/// Waits until the standard output of an `asterctl` command has this text, whatever its exit code.
+pub(crate) fn wait_for_text(lab: &Lab, command: &str, expected: &str) -> Result<()> {
+    wait::until(format!("`{command}` prints `{expected}`"), PATIENCE, || {
+        let text = lab.asterctl(&Vec::from_iter(command.split_whitespace()))?.stdout;
+        if text.contains(expected) { Ok(()) } else { Err(text) }
+    })
+}
+
+/// The whole log of a controller.
+pub(crate) fn log_of(lab: &Lab, node: u8) -> String {
+    std::fs::read_to_string(lab.dir().join(format!("c{node}/asterismd.log"))).unwrap_or_default()
+}
+
 /// Waits until `verify` succeeds. The leader learns of a change on a host later than the test does.
 pub(crate) fn wait_until_verified(lab: &Lab) -> Result<()> {
     wait_for_output(lab, "verify", 0, "").map(drop)
@@ -54,8 +67,7 @@ pub(crate) fn wait_until_verified(lab: &Lab) -> Result<()> {
 
 /// A shell script that runs on a host, with its Open vSwitch.
 pub(crate) fn shell(host: &Host, script: &str) -> Tool {
-    let tool = Tool::new("sh").args(["-ec", script]).inside(host.netns()).deadline(PATIENCE);
-    host.environment().into_iter().fold(tool, |tool, (key, value)| tool.env(key, value))
+    Tool::new("sh").args(["-ec", script]).inside(host.netns()).deadline(PATIENCE).envs(host.environment())
 }
 
 /// One controller, with all hosts registered. Heartbeats would compete with the switches.

@@ -21,10 +21,7 @@ impl Drop for Running {
 
 #[test]
 fn the_tutorial_works_as_written() {
-    if let Some(problem) = sandbox::check().into_iter().find_map(|finding| finding.problem) {
-        return sandbox::cannot_run("the test of the tutorial", &problem);
-    }
-    if !programs_are_built() {
+    if !sandbox::can_run() || !programs_are_built() {
         return;
     }
     let mut steps = TUTORIAL.split("\n$ asterism-lab ").skip(1).map(|step| {

@@ -9,13 +9,12 @@ fn vms_are_connected_again_after_each_undo() {
         stage::create_with_vms(&mut lab, "blue")?;
         let hosts = lab.host_names();
         let probe = stage::probe(&lab)?;
-        let run = |words: &str| lab.asterctl_ok(&Vec::from_iter(words.split(' ')));
         for (mistake, undo) in
             [("network delete blue", "network restore blue"), ("host remove p1/h1", "host undrain p1/h1")]
         {
-            run(mistake)?;
+            lab.ctl(mistake)?;
             assert!(lab.rows()?[&hosts[0]].tunnels(1).is_empty(), "{mistake}");
-            run(&format!("{undo} --wait verified"))?;
+            lab.ctl(&format!("{undo} --wait verified"))?;
             probe.wait_until_calm(probe.mark(), CALM, PATIENCE, lab.live_pairs())?;
         }
         Ok(())

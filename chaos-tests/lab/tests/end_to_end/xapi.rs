@@ -7,18 +7,23 @@ use std::time::Duration;
 
 use asterism_lab::probe::{FAILOVER, Flow};
 use asterism_lab::{HostName, Lab, Result, TRANSPORT_BRIDGE, wait};
+use asterism_xapi_sim::{Simulator, Value};
 
 use super::stage::{self, Before, CALM, PATIENCE, end_to_end};
 
-/// Pools 1 and 2 are behind a XAPI, pool 3 is static; two hosts each.
-const POOLS: [u8; 3] = [1, 2, 3];
 pub(crate) const BLUE: &str = "blue";
 
-/// The controllers, the pools, the network over all of them and a VM on each host.
+/// The controllers, the pools, the network over all of them and a VM on each host. Pools 1 and 2 are behind a
+/// XAPI, pool 3 is static; two hosts each.
 pub(crate) fn cluster(controllers: u8) -> Result<Lab> {
     let mut lab = stage::xapi_cluster(3, 2, controllers)?;
     stage::create_with_vms(&mut lab, BLUE)?;
     Ok(lab)
+}
+
+/// Calls XAPI as Xen Orchestra or `xe` would. The call must succeed.
+pub(crate) fn call(xapi: &Simulator, method: &str, arguments: Vec<Value>) -> Value {
+    xapi.call(method, arguments).unwrap_or_else(|failure| panic!("{method}: {failure}"))
 }
 
 /// Counts of a pool's XAPI objects for our networks.
@@ -59,6 +64,9 @@ impl Objects {
             controllers: database.refs("SDN_controller").len(),
         })
     }
+
+    /// A pool without our networks.
+    pub(crate) const NONE: Self = Self { networks: 0, tunnels: 0, active: 0, plugged: 0, controllers: 1 };
 
     /// The counts for one network on this number of hosts.
     pub(crate) fn whole(hosts: usize) -> Self {
@@ -126,8 +134,7 @@ fn a_new_leader_deletes_a_network_from_each_pool_once_its_vms_are_gone() {
         stage::replace_leader(&mut lab)?;
 
         // A pool keeps a network in which VMs run; it goes when they do.
-        let idle: Vec<HostName> =
-            POOLS.iter().flat_map(|pool| [1, 2].map(|host| HostName::new(*pool, host))).collect();
+        let idle = lab.host_names();
         idle.iter().filter(|host| host.pool != 1).try_for_each(|host| lab.unplug_vms(*host))?;
         let output = lab.asterctl_ok(&["network", "delete", BLUE])?;
         assert!(
@@ -143,7 +150,7 @@ fn a_new_leader_deletes_a_network_from_each_pool_once_its_vms_are_gone() {
         stage::wait_for_output(&lab, "pool show p1", 0, "is deleted, and VM ")?;
         idle.iter().filter(|host| host.pool == 1).try_for_each(|host| lab.unplug_vms(*host))?;
         for pool in [1, 2] {
-            Objects { networks: 0, tunnels: 0, active: 0, plugged: 0, controllers: 1 }.wait(&lab, pool)?;
+            Objects::NONE.wait(&lab, pool)?;
         }
         Ok(())
     });
@@ -194,8 +201,7 @@ fn exclusive_toolstack_restarts_and_master_changes_lose_no_packet() {
         // A second network, which the backup does not know; then a slave seizes the mastership with that
         // backup.
         xapi.back_up();
-        let attached = lab.attachment(1);
-        lab.asterctl_ok(&["network", "create", "green", "--pool", &attached, "--wait", "verified"])?;
+        lab.create_network("green", &[1], &["--wait", "verified"])?;
         let mark = probe.mark();
         xapi.seize_mastership("h1");
         xapi.recover_slaves();
@@ -216,8 +222,7 @@ fn a_stopped_or_hanging_xapi_delays_only_its_own_pool() {
         let xapi = lab.xapi(1)?.simulator().clone();
         xapi.stop_toolstack("h1");
         xapi.freeze_host("h2");
-        let attached = lab.attachment(2);
-        lab.asterctl_ok(&["network", "create", "green", "--pool", &attached, "--wait", "verified"])?;
+        lab.create_network("green", &[2], &["--wait", "verified"])?;
         lab.asterctl_ok(&["network", "delete", "green"])?;
         let shown = lab.asterctl_ok(&["pool", "show", "p1"])?;
         eprintln!("{shown}");
@@ -292,8 +297,7 @@ fn external_changes_are_repaired() {
 
         let mark = probe.mark();
         lab.unplug_vms(leaf)?;
-        let unplugged = xapi.unplug_pif(&label, BLUE);
-        assert!(unplugged.is_ok(), "{unplugged:?}");
+        xapi.unplug_pif(&label, BLUE).unwrap();
         wait::until("the PIF is plugged again", PATIENCE, || {
             let seen = Objects::of(&lab, 1)?;
             if seen.plugged == 2 { Ok(()) } else { Err(format!("{seen:?}")) }
@@ -307,8 +311,7 @@ fn external_changes_are_repaired() {
         for host in [HostName::new(1, 1), HostName::new(1, 2)] {
             lab.unplug_vms(host)?;
         }
-        let destroyed = xapi.destroy_network(BLUE);
-        assert!(destroyed.is_ok(), "{destroyed:?}");
+        xapi.destroy_network(BLUE).unwrap();
         Objects::whole(2).wait(&lab, 1)?;
         for host in [HostName::new(1, 1), HostName::new(1, 2)] {
             lab.replug_vms(host)?;
@@ -351,8 +354,7 @@ fn a_pool_leaves_a_network_and_the_cluster_and_comes_back() {
             lab.unplug_vms(host)?;
         }
         lab.asterctl_ok(&["network", "update", BLUE, "--remove-pool", "p1"])?;
-        let none = Objects { networks: 0, tunnels: 0, active: 0, plugged: 0, controllers: 1 };
-        assert_eq!(Objects::of(&lab, 1)?, none);
+        assert_eq!(Objects::of(&lab, 1)?, Objects::NONE);
         let removed = lab.asterctl_ok(&["pool", "remove", "p1"])?;
         let pools = lab.asterctl_ok(&["pool", "list"])?;
         assert!(removed.starts_with("pool p1 removed (") && !pools.contains("p1"), "{removed}{pools}");
@@ -378,11 +380,8 @@ fn a_pool_leaves_a_network_and_the_cluster_and_comes_back() {
                 Err(format!("{calls:?}"))
             }
         })?;
-        assert!(
-            writes(&lab, 1)?.iter().all(|method| method.starts_with("network.set_")),
-            "{:?}",
-            writes(&lab, 1)?
-        );
+        let calls = writes(&lab, 1)?;
+        assert!(calls.iter().all(|method| method.starts_with("network.set_")), "{calls:?}");
         Ok(())
     });
 }

@@ -32,18 +32,16 @@ fn single_stars_become_a_mesh_only_when_all_pairs_have_a_direct_path() {
         let traffic = Traffic::start(&mut lab, "single")?;
         let [one, other] = cut_between_leaves(&mut lab)?;
         let named = format!("{one} and {other} have no direct path");
-        let wait_until_named =
-            |lab: &Lab| wait_for(&named, || Ok(lab.asterctl(&["verify"])?.stdout.contains(&named)));
 
         request(&lab, "mesh")?;
-        wait_until_named(&lab)?;
+        stage::wait_for_text(&lab, "verify", &named)?;
         traffic.wait_for_answers(|_| true)?;
         assert!(lab.network(NETWORK)?.root.is_some());
         lab.restore_path(one, other)?;
         traffic.convert(&lab, "mesh")?;
 
         lab.cut_path(one, other)?;
-        wait_until_named(&lab)?;
+        stage::wait_for_text(&lab, "verify", &named)?;
         assert_ne!(lab.asterctl(&["verify"])?.code(), 0);
         traffic.wait_for_answers(|flow| {
             !(flow.from.ends_with(&one.flat()) && flow.to.ends_with(&other.flat()))
@@ -85,10 +83,7 @@ fn freeze_without_queue(lab: &mut Lab, center: HostName) -> Result<()> {
 /// Kills the leader while the temporary VNI is in use. Then the frozen host resumes with the old shape.
 fn finish_with_frozen_host(lab: &mut Lab, traffic: &Traffic, frozen: HostName, live: HostName) -> Result<()> {
     wait_for("the temporary VNI is in use", || uses_temporary_vni(lab, live))?;
-    let (fences, leader) = (lab.fences()?, lab.wait_for_leader(PATIENCE)?);
-    lab.controller_mut(leader)?.kill()?;
-    lab.wait_for_new_epoch(&fences, PATIENCE)?;
-    lab.controller_mut(leader)?.start()?;
+    stage::replace_leader(lab)?;
     traffic.wait_for_answers(lab.live_pairs())?;
     assert!(uses_temporary_vni(lab, live)?);
     lab.restore(frozen, Underlay::Transport)?;

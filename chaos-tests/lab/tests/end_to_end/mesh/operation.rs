@@ -141,6 +141,5 @@ fn a_host_with_open_vswitch_2_5_is_refused_by_name() {
 }
 
 fn wait_until_dead(lab: &Lab, host: HostName) -> Result<()> {
-    let finding = format!("{host}: its OVSDB does not answer, and no tunnel");
-    wait_for(&finding, || Ok(lab.asterctl(&["verify"])?.stdout.contains(&finding)))
+    stage::wait_for_text(lab, "verify", &format!("{host}: its OVSDB does not answer, and no tunnel"))
 }

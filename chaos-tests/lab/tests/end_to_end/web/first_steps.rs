@@ -1,9 +1,9 @@
 //! The tasks of a new operator in the browser.
 
-use asterism_lab::{Browser, HostName, Lab, Result, WebServer, XAPI_PASSWORD};
+use asterism_lab::{Browser, HostName, Lab, Result, XAPI_PASSWORD};
 use asterism_model::AccessRole;
 
-use super::{ENTER, activate, browser_is_installed, go, inspect, operation::apply};
+use super::{ENTER, activate, browser_is_installed, go, inspect, operation::apply, sign_in};
 use crate::end_to_end::stage::{self, end_to_end};
 
 #[test]
@@ -13,9 +13,7 @@ fn external_an_operator_traces_restores_and_adds_a_pool_and_a_host() {
     }
     end_to_end!(|| {
         let mut lab = stage::replicated_cluster(1, 2)?;
-        let server = WebServer::start(&lab, "alice", AccessRole::Operator, None)?;
-        let browser = Browser::start(&lab)?;
-        browser.open(&server.url()?)?;
+        let (_server, browser) = sign_in(&lab, "alice", AccessRole::Operator)?;
         activate(&browser, ".card a", "Create network")?;
         browser.click("dialog label", "p1")?;
         submit(&browser, "name", "blue")?;
@@ -53,9 +51,7 @@ fn external_an_empty_cluster_leads_to_an_xapi_pool() {
     end_to_end!(|| {
         let lab = Lab::builder().pools(1).xapi_pools(1).hosts(2).controllers(3).build()?;
         lab.init_cluster()?;
-        let server = WebServer::start(&lab, "alice", AccessRole::Operator, None)?;
-        let browser = Browser::start(&lab)?;
-        browser.open(&server.url()?)?;
+        let (_server, browser) = sign_in(&lab, "alice", AccessRole::Operator)?;
         activate(&browser, ".card a", "Add pool")?;
         browser.click("dialog option", "XCP-ng")?;
         browser.click("dialog option", "Trust on first use")?;

@@ -12,10 +12,7 @@ use crate::end_to_end::stage::programs_are_built;
 
 #[test]
 fn external_the_pages_of_a_laboratory_are_served_on_the_machine_until_it_stops() {
-    if let Some(problem) = sandbox::check().into_iter().find_map(|finding| finding.problem) {
-        return sandbox::cannot_run("the test of asterism-lab web", &problem);
-    }
-    if !programs_are_built() || !browser_is_installed() {
+    if !sandbox::can_run() || !programs_are_built() || !browser_is_installed() {
         return;
     }
     let command = |line: &str| {

@@ -8,7 +8,8 @@ mod views;
 
 use std::{fs, path::Path};
 
-use asterism_lab::{Browser, LabError, Result, sandbox::cannot_run};
+use asterism_lab::{Browser, Lab, LabError, Result, WebServer, sandbox::cannot_run};
+use asterism_model::AccessRole;
 use serde_json::json;
 
 /// WebDriver's codes of keys.
@@ -18,6 +19,12 @@ const SELECT_ALL: &str = "\u{e009}a\u{e000}";
 
 fn browser_is_installed() -> bool {
     Browser::check().inspect_err(|error| cannot_run("a test of asterctl web", &error.chain())).is_ok()
+}
+
+/// Starts `asterctl web` for a user, and opens its URL.
+fn sign_in(lab: &Lab, user: &str, role: AccessRole) -> Result<(WebServer, Browser)> {
+    let (server, browser) = (WebServer::start(lab, user, role, None)?, Browser::start(lab)?);
+    browser.open(&server.url()?).map(|()| (server, browser))
 }
 
 /// Uses the keyboard, since a live page can move an element away from under the pointer.

@@ -1,9 +1,9 @@
 //! An operator works with a network in the browser, from its creation to its deletion.
 
-use asterism_lab::{Browser, Cidr, HostName, Lab, Result, WebServer};
+use asterism_lab::{Browser, Cidr, HostName, Lab, Result};
 use asterism_model::AccessRole;
 
-use super::{ESCAPE, SELECT_ALL, activate, browser_is_installed, go, inspect};
+use super::{ESCAPE, SELECT_ALL, activate, browser_is_installed, go, inspect, sign_in};
 use crate::end_to_end::stage::{self, PATIENCE, end_to_end};
 
 #[test]
@@ -13,9 +13,7 @@ fn external_an_operator_creates_a_network_sees_it_recover_and_drains_a_host() {
     }
     end_to_end!(|| {
         let mut lab = stage::replicated_cluster(2, 3)?;
-        let server = WebServer::start(&lab, "alice", AccessRole::Operator, None)?;
-        let browser = Browser::start(&lab)?;
-        browser.open(&server.url()?)?;
+        let (_server, browser) = sign_in(&lab, "alice", AccessRole::Operator)?;
         create(&lab, &browser)?;
         let hosts = lab.host_names();
         stage::add_vms(&mut lab, "blue", &hosts)?;
@@ -43,9 +41,7 @@ fn external_an_operator_adds_a_gateway() {
         let mut lab = stage::cluster(1, 3)?;
         let gateway = lab.add_vlan(1, "blue", Cidr::new([192, 168, 7, 254].into(), 24))?;
         lab.ctl("network create blue --pool p1")?;
-        let server = WebServer::start(&lab, "alice", AccessRole::Operator, None)?;
-        let browser = Browser::start(&lab)?;
-        browser.open(&server.url()?)?;
+        let (_server, browser) = sign_in(&lab, "alice", AccessRole::Operator)?;
         go(&browser, "/networks/blue")?;
         activate(&browser, "a.button", "Edit")?;
         browser.click("dialog option", "To a VLAN of p1")?;

@@ -1,10 +1,10 @@
 //! A viewer reads all pages, on a desktop and on a phone.
 
-use asterism_lab::{Browser, Lab, Result, WebServer};
+use asterism_lab::{Browser, Lab, Result};
 use asterism_model::AccessRole;
 use asterism_xapi_sim::Value;
 
-use super::{SELECT_ALL, activate, browser_is_installed, go, inspect};
+use super::{SELECT_ALL, activate, browser_is_installed, go, inspect, sign_in};
 use crate::end_to_end::stage::{self, end_to_end};
 
 const MARKUP: &str = "<b>x</b>";
@@ -44,9 +44,7 @@ fn external_a_viewer_sees_names_as_text_and_no_controls_for_changes() {
         pool.expire_sessions();
         pool.reset_connections("h1");
 
-        let server = WebServer::start(&lab, "bob", AccessRole::Viewer, None)?;
-        let browser = Browser::start(&lab)?;
-        browser.open(&server.url()?)?;
+        let (_server, browser) = sign_in(&lab, "bob", AccessRole::Viewer)?;
         browser.expect("header", "bob (viewer)")?;
         for (device, width) in [("phone", 375), ("desktop", 1360)] {
             browser.resize(width, 820)?;

@@ -4,10 +4,7 @@ use std::{
     collections::BTreeSet,
     io::{self, Write},
     ops::RangeInclusive,
-    sync::{
-        atomic::{AtomicU64, Ordering},
-        mpsc,
-    },
+    sync::atomic::{AtomicU64, Ordering},
     thread,
     time::Instant,
 };
@@ -75,21 +72,11 @@ pub fn protocol(arguments: &ProtocolArguments) -> anyhow::Result<bool> {
 
 fn run_all(seeds: RangeInclusive<u64>, jobs: usize, options: &Options) -> Vec<Report> {
     let next = AtomicU64::new(*seeds.start());
-    let (sender, reports) = mpsc::channel();
+    let take = || Some(next.fetch_add(1, Ordering::Relaxed)).filter(|seed| seed <= seeds.end());
+    let work = || Vec::from_iter(std::iter::from_fn(take).map(|seed| run(seed, options)));
     thread::scope(|scope| {
-        for _ in 0..jobs.max(1) {
-            let (sender, next, last) = (sender.clone(), &next, *seeds.end());
-            scope.spawn(move || {
-                loop {
-                    let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if seed > last || sender.send(run(seed, options)).is_err() {
-                        return;
-                    }
-                }
-            });
-        }
-        drop(sender);
-        reports.into_iter().collect()
+        let threads = Vec::from_iter((0..jobs.max(1)).map(|_| scope.spawn(work)));
+        threads.into_iter().flat_map(|thread| thread.join().expect("a run catches its panics")).collect()
     })
 }
 

@@ -61,7 +61,7 @@ fn break_processes() -> anyhow::Result<bool> {
     let out = std::path::Path::new("target/chaos/self-test");
     let mut are_all_caught = true;
     writeln!(io::stdout(), "| broken | caught by | seed | after |\n|---|---|---|---|")?;
-    for broken in process::Breakage::ALL {
+    for broken in process::Breakage::value_variants() {
         let names: Vec<String> = broken.faults().iter().map(|name| (*name).to_owned()).collect();
         let options = process::Options {
             duration_s: if names.is_empty() { 4 } else { 10 },

@@ -1,14 +1,15 @@
 //! Deliberate bugs that test the oracles of process runs. None of them changes the product.
 
-use std::{fmt, str::FromStr, time::Duration};
+use std::{fmt, time::Duration};
 
 use asterism_lab::{Host, LabError, Result, wait};
+use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
 use super::{disk::Behavior, setup, world::World};
 
 /// A deliberate bug.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub enum Breakage {
     /// Disks acknowledge syncs without persisting the data.
@@ -30,30 +31,6 @@ pub enum Breakage {
 }
 
 impl Breakage {
-    pub const ALL: &[Self] = &[
-        Self::LyingDisks,
-        Self::StaleReads,
-        Self::FenceFalls,
-        Self::FramesTwice,
-        Self::NetworksJoined,
-        Self::ForeignTouched,
-        Self::InterfaceLost,
-        Self::FramesDropped,
-    ];
-
-    fn name(self) -> &'static str {
-        match self {
-            Self::LyingDisks => "lying-disks",
-            Self::StaleReads => "stale-reads",
-            Self::FenceFalls => "fence-falls",
-            Self::FramesTwice => "frames-twice",
-            Self::NetworksJoined => "networks-joined",
-            Self::ForeignTouched => "foreign-touched",
-            Self::InterfaceLost => "interface-lost",
-            Self::FramesDropped => "frames-dropped",
-        }
-    }
-
     /// The faults that are needed to expose the bug.
     pub fn faults(self) -> &'static [&'static str] {
         match self {
@@ -146,16 +123,6 @@ fn nothing(what: &str) -> LabError {
 
 impl fmt::Display for Breakage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.name())
-    }
-}
-
-impl FromStr for Breakage {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let names = Self::ALL.iter().map(|one| one.name()).collect::<Vec<_>>().join(", ");
-        let found = Self::ALL.iter().copied().find(|one| one.name() == text);
-        found.ok_or_else(|| format!("unknown breakage `{text}`: expected one of {names}"))
+        f.pad(self.to_possible_value().ok_or(fmt::Error)?.get_name())
     }
 }

@@ -1,10 +1,10 @@
 //! Provides real admin API clients in the operator's namespace.
 
-use std::{fs, future::Future, io, time::Duration};
+use std::{future::Future, io, time::Duration};
 
 use asterism_api::{Class, Client, ClientConfig, Failure, Security, client::Unary};
-use asterism_lab::{Lab, LabError, Netns, Result, controller_address};
-use tokio::runtime::{Builder, Runtime};
+use asterism_lab::{Lab, Netns, Result, controller_address, files};
+use tokio::runtime::Builder;
 
 /// Timeout per attempt: long enough for a debug build on a busy machine, short enough to skip a frozen
 /// replica.
@@ -24,9 +24,7 @@ impl ClientPool {
     /// When the operator's certificate can't be read.
     pub fn of(lab: &Lab, nodes: Vec<u8>) -> Result<Self> {
         let identity = lab.operator().identity();
-        let read = |file: &std::path::Path| {
-            fs::read(file).map_err(|source| LabError::io(format!("reading {}", file.display()), source))
-        };
+        let read = |file| files::read(file).map(String::into_bytes);
         let security = Security::MutualTls {
             ca_pem: read(&identity.ca)?,
             cert_pem: read(&identity.cert)?,
@@ -55,12 +53,7 @@ impl ClientPool {
     ///
     /// # Errors
     /// See [`Client::call`]; `OutcomeUnknown` when `limit` has passed.
-    pub fn ask<R>(
-        &self,
-        first: Option<u8>,
-        request: R,
-        limit: Duration,
-    ) -> std::result::Result<R::Answer, Failure>
+    pub fn ask<R>(&self, first: Option<u8>, request: R, limit: Duration) -> Result<R::Answer, Failure>
     where
         R: Unary + Send,
         R::Answer: Send,
@@ -84,10 +77,6 @@ impl ClientPool {
         T: Send,
         F: Future<Output = T>,
     {
-        self.netns.enter(|| runtime().map(|runtime| runtime.block_on(work())))?
+        self.netns.enter(|| Ok(Builder::new_current_thread().enable_all().build()?.block_on(work())))?
     }
-}
-
-fn runtime() -> io::Result<Runtime> {
-    Builder::new_current_thread().enable_all().build()
 }

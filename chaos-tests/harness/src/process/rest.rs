@@ -89,10 +89,7 @@ fn replace_lost(world: &mut World) -> Result<(), String> {
 
 fn replicas_are_equal(world: &mut World) -> Result<(), String> {
     let request = GetClusterStatusRequest { local: false };
-    let status = world
-        .client_pool
-        .ask(world.record.leader(), request, ANSWER)
-        .map_err(|failure| failure.to_string())?;
+    let status = world.query(request, ANSWER)?;
     if let Some(invited) = status.invited.first() {
         return Err(format!("c{} is not a member yet: {}", invited.node, invited.waiting_for));
     }
@@ -142,10 +139,7 @@ fn is_quiet(world: &World) -> Result<(), String> {
 
 fn read_state(world: &World) -> Result<NetworkState, String> {
     let request = SaveSnapshotRequest { consistency: Consistency::Linearizable.into() };
-    let file = world
-        .client_pool
-        .ask(world.record.leader(), request, ANSWER)
-        .map_err(|failure| failure.to_string())?;
+    let file = world.query(request, ANSWER)?;
     Ok(Backup::decode(&file.content).map_err(|error| error.to_string())?.state)
 }
 
@@ -155,8 +149,7 @@ fn is_steered(world: &World) -> Result<(), String> {
     let targets = Targets::of(&state);
     for host in state.hosts().values() {
         let name = asterism_api::convert::host(&state, host).name;
-        let active = name.parse().and_then(|name| world.lab.host(name)?.active_members());
-        let active = active?;
+        let active = name.parse().and_then(|name| world.lab.host(name)?.active_members())?;
         let target = targets.host(host.id);
         for port in target.bridges.values().flat_map(|bridge| bridge.ports.values()) {
             if let [first, _, ..] = &port.tunnels[..]

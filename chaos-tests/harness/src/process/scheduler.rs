@@ -6,7 +6,7 @@ use asterism_lab::{LabError, Result, wait};
 
 use super::{
     Planned,
-    nemesis::{self, Heal, Injected, Installed},
+    nemesis::{self, Injected, Installed},
     plan::seconds,
     run_report::{FaultRecord, Outcome},
     world::World,
@@ -111,7 +111,6 @@ impl<'a> Scheduler<'a> {
 
     fn heal(&mut self, world: &mut World, active: Active) -> Result<()> {
         let Installed { controllers, hosts, heal, .. } = active.installed;
-        let heal: Heal = heal;
         heal(world)?;
         world.release(&controllers, &hosts);
         self.fault_records[active.number].until_ms = world.record.now_ms();

@@ -142,7 +142,7 @@ impl World {
         let consistency = asterism_api::v1::Consistency::Stale.into();
         let request =
             asterism_api::v1::GetTopologyRequest { consistency, network: Some(super::setup::MAIN.into()) };
-        let answer = self.ask_within(request, Duration::from_secs(1)).map_err(|(_, why)| why)?;
+        let answer = self.query(request, Duration::from_secs(1))?;
         let stars = answer.topologies.into_iter().flat_map(|topology| topology.stars);
         let role_holders =
             stars.flat_map(|star| star.center.map(|center| center.holder).into_iter().chain(star.standby));
@@ -242,21 +242,17 @@ impl World {
     ///
     /// # Errors
     /// The flag is true if the outcome is unknown.
-    pub fn ask<R>(&self, request: R) -> std::result::Result<R::Answer, (bool, String)>
-    where
-        R: Unary + Send,
-        R::Answer: Send,
-    {
-        self.ask_within(request, Duration::from_secs(3))
+    pub fn ask<R: Unary<Answer: Send> + Send>(&self, request: R) -> Result<R::Answer, (bool, String)> {
+        let answer = self.client_pool.ask(self.record.leader(), request, Duration::from_secs(3));
+        answer.map_err(|failure| (failure.class == Class::OutcomeUnknown, failure.to_string()))
     }
 
-    fn ask_within<R>(&self, request: R, timeout: Duration) -> std::result::Result<R::Answer, (bool, String)>
+    /// Sends a request that changes nothing.
+    pub fn query<R>(&self, request: R, timeout: Duration) -> Result<R::Answer, String>
     where
-        R: Unary + Send,
-        R::Answer: Send,
+        R: Unary<Answer: Send> + Send,
     {
-        let answer = self.client_pool.ask(self.record.leader(), request, timeout);
-        answer.map_err(|failure| (failure.class == Class::OutcomeUnknown, failure.to_string()))
+        self.client_pool.ask(self.record.leader(), request, timeout).map_err(|failure| failure.to_string())
     }
 
     // Hosts.

@@ -11,7 +11,7 @@ use openraft::{
 use openraft_rt_sim::SimRuntime;
 use tokio::sync::watch;
 
-use super::{Breakage, Types, cluster::Cluster, recorder::Recorder};
+use super::{Breakage, cluster::Cluster, recorder::Recorder};
 use crate::{history::Done, sim::Rng};
 
 /// Timeout of one request.
@@ -136,14 +136,8 @@ impl Client {
                 Some(reply) => Tried::Done { index: written.log_id.index, reply },
                 None => Tried::Unknown,
             },
-            Ok(Err(error)) => {
-                let error: RaftError<Types, ClientWriteError<Types>> = error;
-                match error {
-                    RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => Tried::Refused,
-                    RaftError::APIError(_) | RaftError::Fatal(_) => Tried::Unknown,
-                }
-            }
-            Err(_) => Tried::Unknown,
+            Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => Tried::Refused,
+            Ok(Err(_)) | Err(_) => Tried::Unknown,
         }
     }
 

@@ -74,36 +74,33 @@ impl Mounted {
         self.is_gone.store(true, Ordering::SeqCst);
     }
 
-    fn check(&self) -> io::Result<()> {
+    /// The storage, unless it is unmounted.
+    fn storage(&self) -> io::Result<&Storage> {
         if self.is_gone.load(Ordering::SeqCst) {
             return Err(io::Error::other("the power is gone"));
         }
-        Ok(())
+        Ok(&self.storage)
     }
 }
 
 impl LogDisk for Mounted {
     fn read(&self, range: Range<u64>, max_bytes: usize) -> io::Result<Vec<(u64, Vec<u8>)>> {
-        self.check()?;
-        self.storage.log.read(range, max_bytes)
+        self.storage()?.log.read(range, max_bytes)
     }
 
     fn value(&self, slot: Slot) -> io::Result<Option<Vec<u8>>> {
-        self.check()?;
-        self.storage.log.value(slot)
+        self.storage()?.log.value(slot)
     }
 
     fn write(&self, mut batch: Batch) -> io::Result<()> {
-        self.check()?;
-        if self.storage.broken == Some(Breakage::VotesLost) {
+        if self.storage()?.broken == Some(Breakage::VotesLost) {
             batch.values.retain(|(slot, _)| *slot != Slot::Vote);
         }
         self.storage.log.write(batch)
     }
 
     fn sync(&self) -> io::Result<()> {
-        self.check()?;
-        if self.storage.broken == Some(Breakage::NoSync) {
+        if self.storage()?.broken == Some(Breakage::NoSync) {
             return Ok(());
         }
         self.storage.log.sync()
@@ -113,28 +110,23 @@ impl LogDisk for Mounted {
 /// A snapshot's file is durable when it is written, as its trait demands.
 impl SnapshotDisk for Mounted {
     fn list(&self) -> io::Result<Vec<String>> {
-        self.check()?;
-        self.storage.snapshots.list()
+        self.storage()?.snapshots.list()
     }
 
     fn read(&self, name: &str) -> io::Result<Vec<u8>> {
-        self.check()?;
-        self.storage.snapshots.read(name)
+        self.storage()?.snapshots.read(name)
     }
 
     fn write(&self, name: &str, content: &[u8]) -> io::Result<()> {
-        self.check()?;
-        self.storage.snapshots.write(name, content)
+        self.storage()?.snapshots.write(name, content)
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        self.check()?;
-        self.storage.snapshots.remove(name)
+        self.storage()?.snapshots.remove(name)
     }
 
     fn set_aside(&self, name: &str) -> io::Result<()> {
-        self.check()?;
-        self.storage.snapshots.set_aside(name)
+        self.storage()?.snapshots.set_aside(name)
     }
 }
 

@@ -21,7 +21,7 @@ fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let title = world.title(node);
     if rng.chance(50) {
         renew(&world.lab, node)?;
-        return Ok(Injected::Installed(Installed::passed(format!("{title} is given another certificate"))));
+        return Ok(Injected::passed(format!("{title} is given another certificate")));
     }
     let file = world.lab.controller_mut(node)?.certificate().to_owned();
     let failed = |source| LabError::io(format!("cutting {}", file.display()), source);

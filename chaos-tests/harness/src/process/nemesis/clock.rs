@@ -2,9 +2,9 @@
 //!
 //! Controllers run with libfaketime if it is installed, and read their offset from a file.
 
-use std::{fs, path::Path};
+use std::path::Path;
 
-use asterism_lab::{Lab, LabError, Result};
+use asterism_lab::{Lab, Result, files};
 
 use super::{super::world::World, Injected, Installed, Nemesis, target};
 use crate::sim::Rng;
@@ -56,6 +56,5 @@ fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
 
 fn set(lab: &mut Lab, node: u8, seconds: i64) -> Result<()> {
     let file = lab.controller_mut(node)?.dir().join(OFFSET);
-    fs::write(&file, format!("{seconds:+}\n"))
-        .map_err(|source| LabError::io(format!("writing {}", file.display()), source))
+    files::write(&file, &format!("{seconds:+}\n"))
 }

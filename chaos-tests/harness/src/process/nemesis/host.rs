@@ -1,6 +1,6 @@
-//! Hosts die, reboot with an empty database, and hang.
+//! Hosts die, reboot with an empty database, hang, and lose a path or the VLAN.
 
-use asterism_lab::{Daemons, HostName, Result};
+use asterism_lab::{Daemons, HostName, Result, Underlay};
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
 use crate::{process::Effect, sim::Rng};
@@ -48,7 +48,13 @@ fn kill(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     world.lab.kill_host(host)?;
     let heal = move |world: &mut World| {
         world.lab.revive_host(host)?;
-        came_back(world, host)
+        // A host of a static pool has its VMs at once; one of a XAPI pool starts with an empty database.
+        if world.lab.is_behind_xapi(host.pool) {
+            world.came_back_empty(host);
+        } else {
+            world.record.end(Effect::HostDown(host));
+        }
+        Ok(())
     };
     Ok(Installed::of_host(host, format!("{host} died"), heal))
 }
@@ -59,7 +65,7 @@ fn reboot(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     world.record.begin(Effect::HostDown(host));
     world.lab.reboot_host(host)?;
     world.came_back_empty(host);
-    Ok(Injected::Installed(Installed::passed(format!("{host} rebooted"))))
+    Ok(Injected::passed(format!("{host} rebooted")))
 }
 
 fn freeze(world: &mut World, rng: &mut Rng) -> Result<Injected> {
@@ -81,12 +87,53 @@ fn hang(world: &mut World, rng: &mut Rng) -> Result<Injected> {
         .with_effect(world, Effect::Unmanaged(host)))
 }
 
-/// A host of a static pool has its VMs at once; one of a XAPI pool starts with an empty database.
-fn came_back(world: &mut World, host: HostName) -> Result<()> {
-    if world.lab.is_behind_xapi(host.pool) {
-        world.came_back_empty(host);
-    } else {
-        world.record.end(Effect::HostDown(host));
-    }
-    Ok(())
+/// Cuts the path between two hosts, which still reach all others.
+pub(super) const PATH: Nemesis = Nemesis {
+    name: "path",
+    about: "no tunnel works between two hosts",
+    weight: 4,
+    lasts_ms: (500, 10_000),
+    available: |world| if world.lab.hosts().count() < 2 { Err("there is one host".into()) } else { Ok(()) },
+    inject: cut_path,
+};
+
+fn cut_path(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let one = target!(world.pick_host(rng));
+    let others: Vec<HostName> = world.free_hosts().into_iter().filter(|host| *host != one).collect();
+    let other =
+        target!(rng.pick(&others).ok_or_else(|| format!("all hosts except {one} already have a fault")));
+    world.record.begin(Effect::PathCut(one, other));
+    world.lab.cut_path(one, other)?;
+    let heal = move |world: &mut World| {
+        world.lab.restore_path(one, other)?;
+        world.record.end(Effect::PathCut(one, other));
+        Ok(())
+    };
+    let what = format!("nothing passes between {one} and {other}");
+    let hosts = [one, other].into();
+    Ok(Injected::Installed(Installed { hosts, heal: Box::new(heal), ..Installed::passed(what) }))
+}
+
+/// Pulls the cable between a host and the gateway's VLAN.
+pub(in crate::process) const LINK: Nemesis = Nemesis {
+    name: "carrier",
+    about: "a host loses the VLAN of the gateway",
+    weight: 5,
+    lasts_ms: (200, 8_000),
+    available: |world| world.lab.office().map(drop).ok_or_else(|| "this run has no gateway".into()),
+    inject: cut_vlan,
+};
+
+fn cut_vlan(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let hosts: Vec<HostName> =
+        world.free_hosts().into_iter().filter(|it| it.pool == world.options.pools).collect();
+    let host =
+        target!(rng.pick(&hosts).ok_or_else(|| "all hosts with the VLAN already have a fault".to_owned()));
+    world.record.begin(Effect::LinkDown(host));
+    world.lab.cut(host, Underlay::Site)?;
+    let heal = move |world: &mut World| {
+        world.record.end(Effect::LinkDown(host));
+        world.lab.fabric().put_back(&host.flat(), Underlay::Site)
+    };
+    Ok(Installed::of_host(host, format!("{host} lost the VLAN"), heal))
 }

@@ -143,7 +143,7 @@ fn restart(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let host = target!(rng.pick(&hosts).ok_or_else(|| "no host of the pool runs".to_owned()));
     world.lab.xapi(host.pool)?.simulator().restart_toolstack(&host.host_name());
     world.record.passed(Effect::XapiDown(host.pool), world.record.now_ms());
-    Ok(Injected::Installed(Installed::passed(format!("the toolstack of {host} restarted"))))
+    Ok(Injected::passed(format!("the toolstack of {host} restarted")))
 }
 
 /// VMs restored since then are lost with the records. That is not the controllers' fault.
@@ -158,7 +158,7 @@ fn forget(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     world.record.passed(Effect::XapiDown(pool), world.record.now_ms());
     let database = xapi.database();
     world.guests.retain(|(of, vm)| *of != pool || database.has("VM", vm));
-    Ok(Injected::Installed(Installed::passed(format!("the database of p{pool} has lost its last minutes"))))
+    Ok(Injected::passed(format!("the database of p{pool} has lost its last minutes")))
 }
 
 /// A host of a XAPI pool without an active fault.

@@ -59,11 +59,7 @@ fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
 ///
 /// # Errors
 /// As [`World::ask`].
-pub(in super::super) fn replace(
-    world: &mut World,
-    old: u8,
-    new: u8,
-) -> std::result::Result<(), (bool, String)> {
+pub(in super::super) fn replace(world: &mut World, old: u8, new: u8) -> Result<(), (bool, String)> {
     let address = format!("{}:7400", asterism_lab::controller_address(new));
     let by = Some(AddMember { node: new.into(), address, as_learner: false });
     let change = Some(Change::Replace(ReplaceMember { node: old.into(), by }));

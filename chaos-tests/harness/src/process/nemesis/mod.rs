@@ -1,29 +1,17 @@
 //! The fault types. Each defines its prerequisites, its injection and its repair.
 
-mod blackout;
 mod certificate;
 mod clock;
-mod conversion;
-mod damage;
+mod controller;
 mod disk;
 mod host;
-mod kill;
-mod link;
-mod lossy;
 mod maintenance;
 mod management;
 mod members;
-mod partition;
-mod path;
-mod pause;
 mod pool;
+mod requests;
 mod reset;
-mod restart;
 mod revert;
-mod slow;
-mod snapshot;
-mod starve;
-mod transfer;
 
 use std::{collections::BTreeSet, fmt};
 
@@ -70,29 +58,29 @@ pub(super) type Heal = Box<dyn FnOnce(&mut World) -> Result<()>>;
 
 /// All fault types.
 pub const ALL: &[&Nemesis] = &[
-    &kill::KILL,
-    &kill::KILL_ALL,
-    &pause::PAUSE,
+    &controller::KILL,
+    &controller::KILL_ALL,
+    &controller::PAUSE,
     &reset::RESET,
-    &restart::RESTART,
+    &controller::RESTART,
     &revert::REVERT,
     &revert::WIPE,
-    &partition::PARTITION,
-    &partition::ONE_WAY,
-    &partition::BRIDGE,
-    &blackout::POWER,
-    &blackout::BLACKOUT,
-    &transfer::TRANSFER,
+    &management::PARTITION,
+    &management::ONE_WAY,
+    &management::BRIDGE,
+    &disk::POWER,
+    &disk::BLACKOUT,
+    &requests::TRANSFER,
     &clock::JUMP,
     &disk::FULL,
     &disk::SLOW,
     &disk::BROKEN,
-    &damage::DAMAGE,
+    &disk::DAMAGE,
     &members::REPLACE,
-    &snapshot::SNAPSHOT,
-    &lossy::LOSSY,
-    &slow::SLOW,
-    &starve::STARVE,
+    &requests::SNAPSHOT,
+    &management::LOSSY,
+    &management::SLOW,
+    &controller::STARVE,
     &certificate::CERTIFICATE,
     &management::CUT,
     &management::HOLD_BACK,
@@ -100,9 +88,9 @@ pub const ALL: &[&Nemesis] = &[
     &host::REBOOT,
     &host::FREEZE,
     &host::HANG,
-    &path::PATH,
+    &host::PATH,
     &LINK,
-    &conversion::CONVERT,
+    &requests::CONVERT,
     &pool::HANG,
     &pool::AWAY,
     &pool::MASTER,
@@ -130,6 +118,11 @@ impl fmt::Debug for Nemesis {
 }
 
 impl Injected {
+    /// An instant fault that has happened.
+    fn passed(what: String) -> Self {
+        Self::Installed(Installed::passed(what))
+    }
+
     /// Records the effect from now until the fault has been repaired.
     fn with_effect(mut self, world: &World, effect: Effect) -> Self {
         if let Self::Installed(installed) = &mut self {
@@ -142,14 +135,20 @@ impl Injected {
 }
 
 impl Installed {
-    /// A fault of one controller.
     fn of_controller(
         node: u8,
         what: String,
         heal: impl FnOnce(&mut World) -> Result<()> + 'static,
     ) -> Injected {
-        let (controllers, hosts) = ([node].into(), BTreeSet::new());
-        Injected::Installed(Self { what, controllers, hosts, heal: Box::new(heal) })
+        Self::of_controllers([node].into(), what, heal)
+    }
+
+    fn of_controllers(
+        controllers: BTreeSet<u8>,
+        what: String,
+        heal: impl FnOnce(&mut World) -> Result<()> + 'static,
+    ) -> Injected {
+        Injected::Installed(Self { controllers, heal: Box::new(heal), ..Self::passed(what) })
     }
 
     fn of_host(
@@ -157,8 +156,7 @@ impl Installed {
         what: String,
         heal: impl FnOnce(&mut World) -> Result<()> + 'static,
     ) -> Injected {
-        let (controllers, hosts) = (BTreeSet::new(), [host].into());
-        Injected::Installed(Self { what, controllers, hosts, heal: Box::new(heal) })
+        Injected::Installed(Self { hosts: [host].into(), heal: Box::new(heal), ..Self::passed(what) })
     }
 
     /// A fault that reserves no controller or host.
@@ -189,7 +187,7 @@ macro_rules! target {
 use target;
 
 pub(super) use clock::prepare as prepare_clock;
-pub(super) use link::LINK;
+pub(super) use host::LINK;
 pub(super) use members::replace;
 pub(super) use revert::await_readmissions;
 

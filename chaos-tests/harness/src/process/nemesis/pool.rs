@@ -68,7 +68,7 @@ fn change_master(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     };
     world.lab.xapi(pool)?.simulator().hand_over_mastership(&next.host_name());
     world.record.passed(Effect::XapiDown(pool), world.record.now_ms());
-    Ok(Injected::Installed(Installed::passed(format!("{next} is master of p{pool}"))))
+    Ok(Injected::passed(format!("{next} is master of p{pool}")))
 }
 
 /// The master of a XAPI pool, unless it has an active fault.

@@ -1,12 +1,6 @@
 //! The common part of all operators: a client, a name, and a record of each call.
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use asterism_api::{
     Class, Client,
@@ -14,6 +8,7 @@ use asterism_api::{
     convert::{effect_of, request_id_to_proto},
     v1,
 };
+use asterism_lab::Ending;
 use asterism_model::Effect;
 
 use super::super::{
@@ -32,7 +27,7 @@ pub(super) struct Caller {
     client_pool: ClientPool,
     pub record: Arc<Record>,
     name: String,
-    ending: Arc<AtomicBool>,
+    ending: Ending,
 }
 
 /// The outcome of a write.
@@ -48,18 +43,13 @@ pub(super) enum Written {
 }
 
 impl Caller {
-    pub fn new(
-        client_pool: &ClientPool,
-        record: &Arc<Record>,
-        name: String,
-        ending: Arc<AtomicBool>,
-    ) -> Self {
+    pub fn new(client_pool: &ClientPool, record: &Arc<Record>, name: String, ending: Ending) -> Self {
         let client = client_pool.client(client_pool.nodes(), TIMEOUT);
         Self { client, client_pool: client_pool.clone(), record: Arc::clone(record), name, ending }
     }
 
     pub fn is_ending(&self) -> bool {
-        self.ending.load(Ordering::SeqCst)
+        self.ending.is_requested()
     }
 
     /// Sleeps for `time`, or until the run ends.

@@ -1,63 +1,40 @@
 //! Follows the cluster's event stream and switches replicas on failure.
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use asterism_api::{
     Client,
     v1::{Consistency, WatchEventsRequest},
 };
+use asterism_lab::Ending;
 use tokio::time::{sleep, timeout};
 
-use super::super::{client_pool::ClientPool, record::Record};
+use super::super::record::Record;
 
 /// Interval between checks of the stop flag.
 const EACH: Duration = Duration::from_millis(200);
 /// For finding a replica that answers.
-const TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(2);
 
-pub(super) struct Listener {
-    client: Client,
-    record: Arc<Record>,
-    ending: Arc<AtomicBool>,
-    /// The last event received.
-    last: u64,
-}
-
-impl Listener {
-    /// `nodes` are asked in this order.
-    pub fn new(
-        client_pool: &ClientPool,
-        nodes: &[u8],
-        record: &Arc<Record>,
-        ending: Arc<AtomicBool>,
-    ) -> Self {
-        Self { client: client_pool.client(nodes, TIMEOUT), record: Arc::clone(record), ending, last: 0 }
-    }
-
-    pub async fn work(mut self) {
-        while !self.ending.load(Ordering::SeqCst) {
-            let request =
-                WatchEventsRequest { consistency: Consistency::Stale.into(), after: self.last, follow: true };
-            let Ok(mut events) = self.client.follow(request).await else {
-                sleep(EACH).await;
-                continue;
-            };
-            while !self.ending.load(Ordering::SeqCst) {
-                match timeout(EACH, events.next()).await {
-                    Ok(Ok(Some(event))) => {
-                        self.record.record_event(self.last, event.sequence, event.text);
-                        self.last = event.sequence;
-                    }
-                    // The stream ended or failed. Resume after the last event.
-                    Ok(Ok(None) | Err(_)) => break,
-                    Err(_) => {}
+pub(super) async fn listen(mut client: Client, record: Arc<Record>, ending: Ending) {
+    // The last event received.
+    let mut last = 0;
+    while !ending.is_requested() {
+        let request =
+            WatchEventsRequest { consistency: Consistency::Stale.into(), after: last, follow: true };
+        let Ok(mut events) = client.follow(request).await else {
+            sleep(EACH).await;
+            continue;
+        };
+        while !ending.is_requested() {
+            match timeout(EACH, events.next()).await {
+                Ok(Ok(Some(event))) => {
+                    record.record_event(last, event.sequence, event.text);
+                    last = event.sequence;
                 }
+                // The stream ended or failed. Resume after the last event.
+                Ok(Ok(None) | Err(_)) => break,
+                Err(_) => {}
             }
         }
     }

@@ -7,21 +7,15 @@ mod networks;
 mod operator;
 mod watcher;
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    thread::{self, JoinHandle},
-};
+use std::sync::Arc;
 
-use asterism_lab::{HostName, LabError, Result};
+use asterism_lab::{Ending, HostName, Result, Worker};
 use tokio::task::{JoinSet, LocalSet};
 
 use super::{client_pool::ClientPool, record::Record};
 use crate::sim::Rng;
 use caller::Caller;
-use listener::Listener;
+use listener::listen;
 use networks::NetworkOperator;
 use operator::Operator;
 use watcher::Watcher;
@@ -42,15 +36,8 @@ pub(super) struct Site {
 /// Operators and watchers, until told to stop.
 #[derive(Debug)]
 pub(super) struct Traffic {
-    work: Workers,
-    watch: Workers,
-}
-
-/// Some tasks on a thread.
-#[derive(Debug)]
-struct Workers {
-    ending: Arc<AtomicBool>,
-    thread: Option<JoinHandle<()>>,
+    work: Worker,
+    watch: Worker,
 }
 
 impl Traffic {
@@ -66,23 +53,23 @@ impl Traffic {
         stale: Vec<u8>,
     ) -> Result<Self> {
         let (at, seen) = (client_pool.clone(), Arc::clone(record));
-        let work = Workers::start("operators", client_pool, move |ending, tasks| {
+        let work = start_tasks("operators", client_pool, move |ending, tasks| {
             for number in 1..=OPERATORS {
-                let caller = Caller::new(&at, &seen, format!("op{number}"), Arc::clone(ending));
+                let caller = Caller::new(&at, &seen, format!("op{number}"), ending.clone());
                 let rng = Rng::of(seed, &format!("operator {number}"));
                 tasks.spawn_local(Operator::new(caller, number, rng, stale.clone()).work());
             }
-            let caller = Caller::new(&at, &seen, "networks".into(), Arc::clone(ending));
+            let caller = Caller::new(&at, &seen, "networks".into(), ending.clone());
             tasks.spawn_local(NetworkOperator::new(caller, site, Rng::of(seed, "networks")).work());
         })?;
         let (at, seen) = (client_pool.clone(), Arc::clone(record));
-        let watch = Workers::start("watchers", client_pool, move |ending, tasks| {
+        let watch = start_tasks("watchers", client_pool, move |ending, tasks| {
             for node in at.nodes() {
-                tasks.spawn_local(Watcher::new(&at, &seen, *node, Arc::clone(ending)).work());
+                tasks.spawn_local(Watcher::new(&at, &seen, *node, ending.clone()).work());
             }
             let backwards: Vec<u8> = at.nodes().iter().rev().copied().collect();
             for nodes in [at.nodes(), &backwards] {
-                tasks.spawn_local(Listener::new(&at, nodes, &seen, Arc::clone(ending)).work());
+                tasks.spawn_local(listen(at.client(nodes, listener::TIMEOUT), seen.clone(), ending.clone()));
             }
         })?;
         Ok(Self { work, watch })
@@ -100,40 +87,22 @@ impl Traffic {
     }
 }
 
-impl Workers {
-    fn start(
-        name: &str,
-        client_pool: &ClientPool,
-        hire: impl FnOnce(&Arc<AtomicBool>, &mut JoinSet<()>) + Send + 'static,
-    ) -> Result<Self> {
-        let ending = Arc::new(AtomicBool::new(false));
-        let (client_pool, end) = (client_pool.clone(), Arc::clone(&ending));
-        let work = move || {
-            let done = client_pool.work(async || {
-                let crew = async {
-                    let mut tasks = JoinSet::new();
-                    hire(&end, &mut tasks);
-                    tasks.join_all().await;
-                };
-                LocalSet::new().run_until(crew).await;
-            });
-            done.expect("the namespaces exist as long as the laboratory");
-        };
-        let thread = thread::Builder::new().name(name.into()).spawn(work);
-        let thread = thread.map_err(|source| LabError::io(format!("starting the {name}"), source))?;
-        Ok(Self { ending, thread: Some(thread) })
-    }
-
-    fn end(&mut self) {
-        self.ending.store(true, Ordering::SeqCst);
-        if let Some(thread) = self.thread.take() {
-            thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-        }
-    }
-}
-
-impl Drop for Workers {
-    fn drop(&mut self) {
-        self.ending.store(true, Ordering::SeqCst);
-    }
+/// Runs the tasks that `spawn` starts on a new thread in the operator's namespace.
+fn start_tasks(
+    name: &str,
+    client_pool: &ClientPool,
+    spawn: impl FnOnce(&Ending, &mut JoinSet<()>) + Send + 'static,
+) -> Result<Worker> {
+    let client_pool = client_pool.clone();
+    Worker::start(name, move |ending| {
+        let done = client_pool.work(async || {
+            let all = async {
+                let mut tasks = JoinSet::new();
+                spawn(&ending, &mut tasks);
+                tasks.join_all().await;
+            };
+            LocalSet::new().run_until(all).await;
+        });
+        done.expect("the namespaces exist as long as the laboratory");
+    })
 }

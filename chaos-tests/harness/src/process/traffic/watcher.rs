@@ -1,17 +1,12 @@
 //! Polls one replica's role and state digest five times a second.
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use asterism_api::{
     Client,
     v1::{GetClusterStatusRequest, ReplicaStatus, Role, replica},
 };
+use asterism_lab::Ending;
 
 use super::super::{client_pool::ClientPool, record::Record};
 
@@ -23,7 +18,7 @@ pub(super) struct Watcher {
     client: Client,
     record: Arc<Record>,
     node: u8,
-    ending: Arc<AtomicBool>,
+    ending: Ending,
     /// Start time and applied index of the last process seen.
     last: (u64, u64),
 }
@@ -33,7 +28,7 @@ const MEMORY_MAX: u64 = 512 << 20;
 const FILES_MAX: u32 = 1024;
 
 impl Watcher {
-    pub fn new(client_pool: &ClientPool, record: &Arc<Record>, node: u8, ending: Arc<AtomicBool>) -> Self {
+    pub fn new(client_pool: &ClientPool, record: &Arc<Record>, node: u8, ending: Ending) -> Self {
         Self {
             client: client_pool.client(&[node], TIMEOUT),
             record: Arc::clone(record),
@@ -44,7 +39,7 @@ impl Watcher {
     }
 
     pub async fn work(mut self) {
-        while !self.ending.load(Ordering::SeqCst) {
+        while !self.ending.is_requested() {
             if let Ok(answer) = self.client.call(GetClusterStatusRequest { local: true }).await {
                 let own = answer.replicas.into_iter().find(|replica| replica.node == u64::from(self.node));
                 if let Some(replica::Status::Reachable(status)) = own.and_then(|replica| replica.status) {

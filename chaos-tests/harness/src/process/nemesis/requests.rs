@@ -1,0 +1,88 @@
+//! An administrator's requests that arrive among the faults.
+
+use asterism_api::v1::{Consistency, SaveSnapshotRequest, TransferLeadershipRequest};
+use asterism_lab::Result;
+use asterism_model::backup::Backup;
+
+use super::{
+    super::{setup::OTHER, world::World},
+    Injected, Installed, Nemesis, always,
+};
+use crate::{process::Effect, sim::Rng};
+
+/// Converts the second network between stars and a mesh, while other faults are active.
+pub(super) const CONVERT: Nemesis = Nemesis {
+    name: "convert",
+    about: "a network in use becomes a mesh, or stars again",
+    weight: 5,
+    lasts_ms: (0, 0),
+    available: always,
+    inject: convert,
+};
+
+fn convert(world: &mut World, _: &mut Rng) -> Result<Injected> {
+    let shape = ["mesh", "stars"][world.conversions % 2];
+    world.conversions += 1;
+    let what = format!("{OTHER} is converted to {shape}");
+    let from_ms = world.record.now_ms();
+    let answer =
+        world.lab.ctl(&format!("network update {OTHER} --shape {shape} --wait committed --timeout 3s"));
+    world.record.passed(Effect::Conversion, from_ms);
+    Ok(match answer {
+        Ok(_) => Injected::passed(what),
+        Err(error) => Injected::Indeterminate(Installed::passed(format!("{what}: {error}"))),
+    })
+}
+
+/// A backup is taken while operators write. Controllers take snapshots of their own every hundred entries in
+/// any case.
+pub(super) const SNAPSHOT: Nemesis = Nemesis {
+    name: "snapshot",
+    about: "a backup is taken under load, and must be complete",
+    weight: 2,
+    lasts_ms: (0, 0),
+    available: always,
+    inject: back_up,
+};
+
+fn back_up(world: &mut World, _: &mut Rng) -> Result<Injected> {
+    let file = match world.ask(SaveSnapshotRequest { consistency: Consistency::Linearizable.into() }) {
+        Ok(file) => file,
+        Err((_, why)) => return Ok(Injected::Skipped(why)),
+    };
+    let what = match Backup::decode(&file.content) {
+        Ok(backup) => format!("a backup of index {} taken", backup.head.index),
+        Err(error) => {
+            world.record.judge("backups", Err(format!("a backup can't be read: {error}")));
+            "a backup taken, and it can't be read".to_owned()
+        }
+    };
+    Ok(Injected::passed(what))
+}
+
+/// Leadership is handed over though nothing is wrong.
+pub(super) const TRANSFER: Nemesis = Nemesis {
+    name: "transfer",
+    about: "leadership is handed over",
+    weight: 4,
+    lasts_ms: (0, 0),
+    available: always,
+    inject: transfer,
+};
+
+fn transfer(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    if world.record.leader().is_none() {
+        return Ok(Injected::Skipped("there is no leader".into()));
+    }
+    // The target is any member, dead or alive, or the most up-to-date one.
+    let members: Vec<u8> = world.members().iter().copied().collect();
+    let to = rng.chance(60).then(|| rng.pick(&members)).flatten();
+    let whom = to.map_or_else(|| "anybody".to_owned(), |node| format!("c{node}"));
+    Ok(match world.ask(TransferLeadershipRequest { to: to.map(u64::from) }) {
+        Ok(taken) => Injected::passed(format!("leadership handed to c{}", taken.leader)),
+        Err((true, why)) => {
+            Injected::Indeterminate(Installed::passed(format!("leadership transfer to {whom} failed: {why}")))
+        }
+        Err((false, why)) => Injected::Skipped(format!("leadership transfer to {whom} failed: {why}")),
+    })
+}

@@ -1,6 +1,6 @@
 //! Simulated XCP-ng pools on loopback.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use asterism_api::v1::{self, xapi_trust::By};
 use asterism_xapi_sim::{HostSpec, Listen, PoolSpec, RecordingAgent, Simulator};
@@ -29,9 +29,7 @@ pub fn pool_of(seed: u8, hosts: u8, agent: Arc<RecordingAgent>) -> Simulator {
     let mut spec = PoolSpec::new("lab", (1..=hosts).map(host).collect());
     spec.password = PASSWORD.into();
     spec.seed = seed.into();
-    let simulator = Simulator::start(spec, agent, Listen::https(0)).unwrap();
-    simulator.set_wrong_password_delay(Duration::ZERO);
-    simulator
+    Simulator::start(spec, agent, Listen::https(0)).unwrap()
 }
 
 pub fn first_use() -> By {

@@ -5,8 +5,6 @@
 
 use std::{collections::BTreeMap, sync::Mutex};
 
-use crate::failure::Failure;
-
 /// Identifies a host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AgentHost {
@@ -154,40 +152,14 @@ pub trait HostAgent: Send + Sync + 'static {
     fn sdn_authority(&self, _host: &AgentHost, _pem: Option<&str>) -> Result<(), AgentError> {
         Ok(())
     }
-
-    /// Opens or closes UDP 4789 in the host's firewall.
-    ///
-    /// # Errors
-    /// XAPI logs a failure and does not report it to the caller.
-    fn vxlan_port(&self, _host: &AgentHost, _is_open: bool) -> Result<(), AgentError> {
-        Ok(())
-    }
-
-    /// The host stops forwarding and loses its OVSDB.
-    fn stopped(&self, _host: &AgentHost) {}
-
-    /// The host starts, with an empty OVSDB. Bridges of its interfaces and the SDN controller follow by the
-    /// other methods.
-    fn started(&self, _host: &AgentHost) {}
-
-    /// Runs a plugin; `None` where the host has no such plugin.
-    fn plugin(
-        &self,
-        _host: &AgentHost,
-        _plugin: &str,
-        _function: &str,
-        _arguments: &[(String, String)],
-    ) -> Option<Result<String, Failure>> {
-        None
-    }
 }
 
-/// An agent that only records its calls and always succeeds.
+/// An agent that always succeeds, and only records which bridges go down.
 #[derive(Debug, Default)]
 pub struct RecordingAgent(Mutex<BTreeMap<String, Vec<String>>>);
 
 impl RecordingAgent {
-    /// The calls for one host, in order, such as `bridge up xapi0`.
+    /// The calls for one host, in order, such as `bridge down xapi0`.
     pub fn calls_to(&self, host: &str) -> Vec<String> {
         self.0.lock().expect("no thread panics while recording").get(host).cloned().unwrap_or_default()
     }
@@ -196,58 +168,12 @@ impl RecordingAgent {
     pub fn clear(&self) {
         self.0.lock().expect("no thread panics while recording").clear();
     }
-
-    fn note(&self, host: &AgentHost, what: String) {
-        let mut calls = self.0.lock().expect("no thread panics while recording");
-        calls.entry(host.name.clone()).or_default().push(what);
-    }
 }
 
 impl HostAgent for RecordingAgent {
-    fn bridge_up(&self, host: &AgentHost, bridge: &Bridge) -> Result<(), AgentError> {
-        self.note(host, format!("bridge up {}", bridge.name));
-        Ok(())
-    }
-
     fn bridge_down(&self, host: &AgentHost, bridge: &str) -> Result<(), AgentError> {
-        self.note(host, format!("bridge down {bridge}"));
+        let mut calls = self.0.lock().expect("no thread panics while recording");
+        calls.entry(host.name.clone()).or_default().push(format!("bridge down {bridge}"));
         Ok(())
-    }
-
-    fn vif_up(&self, host: &AgentHost, vif: &VifPort) -> Result<(), AgentError> {
-        self.note(host, format!("vif up {} on {}", vif.name, vif.bridge));
-        Ok(())
-    }
-
-    fn vif_down(&self, host: &AgentHost, vif: &VifPort) -> Result<(), AgentError> {
-        self.note(host, format!("vif down {} on {}", vif.name, vif.bridge));
-        Ok(())
-    }
-
-    fn sdn_controller(&self, host: &AgentHost, controller: Option<&SdnController>) -> Result<(), AgentError> {
-        let what = match controller {
-            None => "controller none".to_owned(),
-            Some(SdnController { mode: SdnMode::Passive, authority }) => {
-                format!("controller pssl, {} CA", if authority.is_some() { "with" } else { "without" })
-            }
-            Some(SdnController { mode: SdnMode::Active { address, port }, .. }) => {
-                format!("controller ssl:{address}:{port}")
-            }
-        };
-        self.note(host, what);
-        Ok(())
-    }
-
-    fn vxlan_port(&self, host: &AgentHost, is_open: bool) -> Result<(), AgentError> {
-        self.note(host, format!("UDP 4789 {}", if is_open { "open" } else { "closed" }));
-        Ok(())
-    }
-
-    fn stopped(&self, host: &AgentHost) {
-        self.note(host, "stopped".to_owned());
-    }
-
-    fn started(&self, host: &AgentHost) {
-        self.note(host, "started".to_owned());
     }
 }

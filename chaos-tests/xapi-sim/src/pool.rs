@@ -41,8 +41,6 @@ pub(crate) struct State {
     pub(crate) machines: BTreeMap<String, Machine>,
     pub(crate) user: String,
     pub(crate) password: String,
-    /// The delay before a wrong password is rejected.
-    pub(crate) wrong_password_delay: Duration,
     pub(crate) faults: Vec<Fault>,
     /// Sessions of `slave_local_login_with_password`.
     pub(crate) local_sessions: Vec<String>,

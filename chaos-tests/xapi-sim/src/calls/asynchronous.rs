@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, thread};
 
-use super::{Call, perform};
+use super::{Call, generic, task};
 use crate::{
     datamodel::{Method, Verb},
     failure::Answer,
@@ -10,19 +10,6 @@ use crate::{
     value::Value,
     wire,
 };
-
-/// Whether a call is synchronous or runs as a task.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Mode {
-    Plain,
-    Task,
-}
-
-/// Splits a method name into its mode and the plain name.
-pub(super) fn mode(method: &str) -> (Mode, &str) {
-    let rest = method.strip_prefix("Async.").or_else(|| method.strip_prefix("InternalAsync."));
-    rest.map_or((Mode::Plain, method), |name| (Mode::Task, name))
-}
 
 /// Whether a method can run as a task. Class-specific methods can, except those of sessions, events and
 /// tasks.
@@ -33,20 +20,12 @@ pub(super) fn has_task(method: &Method) -> bool {
 
 /// Starts a task, and returns its reference.
 pub(super) fn start(call: &Call<'_>, name: &str, method: &Method) -> Value {
-    let created = call.pool.clock.date();
-    let fields = [
-        ("name_label", Value::text(name)),
-        ("created", Value::Date(created)),
-        ("status", Value::text("pending")),
-        ("resident_on", Value::text(call.host)),
-        ("type", Value::text("<none/>")),
-    ];
-    let task = call.pool.write(|database| database.create("task", fields));
+    let task = task::create(call, name, "");
     let (pool, host, session) = (Arc::clone(call.pool), call.host.to_owned(), call.session.clone());
     let (arguments, method, reference) = (call.arguments.clone(), method.clone(), task.clone());
     let work = move || {
         let call = Call { pool: &pool, host: &host, session, arguments };
-        let answer = perform(&call, &method);
+        let answer = generic::perform(&call, method.class, &method.verb);
         finish(&pool, &reference, answer);
     };
     if let Err(error) = thread::Builder::new().name("xapi-task".to_owned()).spawn(work) {

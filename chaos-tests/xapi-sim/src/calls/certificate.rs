@@ -15,6 +15,7 @@ use crate::{
     failure::{Answer, Failure},
     pool::Pool,
     value::Value,
+    wire::tls::fingerprint,
 };
 
 /// Writes the file on the master, copies it to all hosts and records it, atomically. An existing file is an
@@ -29,8 +30,8 @@ pub(super) fn install(call: &Call<'_>) -> Answer {
         return Err(Failure::internal("Invalid argument: index out of bounds"));
     }
     check_name(name)?;
-    let (sha256, sha1) =
-        (fingerprint(x509, MessageDigest::sha256())?, fingerprint(x509, MessageDigest::sha1())?);
+    let digest = |kind| fingerprint(x509, kind).map_err(|error| Failure::internal(error.to_string()));
+    let (sha256, sha1) = (digest(MessageDigest::sha256())?, digest(MessageDigest::sha1())?);
     let (pool, master) = (call.pool, call.pool.read(Database::master));
     if files(pool, &master).contains_key(name) {
         return Err(Failure::new("CERTIFICATE_ALREADY_EXISTS", [name]));
@@ -135,11 +136,11 @@ fn record(database: &Database, name: &str) -> Option<String> {
 }
 
 /// The CA certificates in a host's file system, as PEM.
-fn files(pool: &Pool, host: &str) -> BTreeMap<String, String> {
+pub(crate) fn files(pool: &Pool, host: &str) -> BTreeMap<String, String> {
     pool.lock().machines.get(host).map(|machine| machine.certificates.clone()).unwrap_or_default()
 }
 
-fn write(pool: &Pool, host: &str, name: &str, pem: Option<&str>) {
+pub(crate) fn write(pool: &Pool, host: &str, name: &str, pem: Option<&str>) {
     pool.change(|state| {
         let Some(machine) = state.machines.get_mut(host) else { return };
         match pem {
@@ -156,11 +157,6 @@ fn notify(pool: &Pool, host: &str, name: &str) {
     if let Err(error) = pool.agent.sdn_authority(&agent_host, authority.as_deref()) {
         tracing::warn!(host = %agent_host.name, %error, "the host was not given the CA of SDN controllers");
     }
-}
-
-fn fingerprint(x509: &X509, digest: MessageDigest) -> Result<String, Failure> {
-    let found = x509.digest(digest).map_err(|error| Failure::internal(error.to_string()))?;
-    Ok(found.iter().map(|octet| format!("{octet:02X}")).collect::<Vec<_>>().join(":"))
 }
 
 /// A date as XAPI writes it, of OpenSSL's `Jan  1 00:00:00 2046 GMT`.

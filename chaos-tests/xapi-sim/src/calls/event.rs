@@ -135,8 +135,7 @@ fn next(call: &Call<'_>) -> Answer {
             return Some(Err(not_registered()));
         };
         let subscriptions: Vec<_> = classes.iter().map(|class| Subscription::parse(class)).collect();
-        let changes = state.database.changes(&subscriptions, *since);
-        (!changes.events.is_empty()).then_some(Ok(changes))
+        look(state, session, &subscriptions, *since)
     });
     let changes = found.unwrap_or(Ok(Changes { events: Vec::new(), generation: 0 }))?;
     call.pool.change(|state| {

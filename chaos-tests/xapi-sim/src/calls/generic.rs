@@ -8,6 +8,7 @@ use crate::{
     value::Value,
 };
 
+/// Executes a call whose parameters have been checked.
 pub(super) fn perform(call: &Call<'_>, class: &'static Class, verb: &Verb) -> Answer {
     let name = class.name.as_str();
     match verb {
@@ -61,7 +62,7 @@ pub(super) fn perform(call: &Call<'_>, class: &'static Class, verb: &Verb) -> An
                 old.members().iter().filter(|member| *member != call.argument(1)).cloned().collect(),
             ))
         }),
-        Verb::Call(_) => void(),
+        Verb::Call(own) => super::perform_own(call, class, own),
     }
 }
 

@@ -73,17 +73,8 @@ fn migrate_receive(call: &Call<'_>, host: &str) -> Value {
     })
 }
 
+/// Simulated hosts have no plugins.
 fn call_plugin(call: &Call<'_>) -> Answer {
-    let host = call.pool.host(call.text(0))?;
-    let (plugin, function) = (call.text(1), call.text(2));
-    let arguments: Vec<(String, String)> = call
-        .argument(3)
-        .entries()
-        .iter()
-        .map(|(key, value)| (key.clone(), value.as_text().to_owned()))
-        .collect();
-    match call.pool.agent.plugin(&host, plugin, function, &arguments) {
-        Some(answer) => answer.map(Value::text),
-        None => Err(Failure::new("XENAPI_MISSING_PLUGIN", [plugin])),
-    }
+    call.pool.host(call.text(0))?;
+    Err(Failure::new("XENAPI_MISSING_PLUGIN", [call.text(1)]))
 }

@@ -5,7 +5,7 @@
 
 mod asynchronous;
 mod bond;
-mod certificate;
+pub(crate) mod certificate;
 mod event;
 mod generic;
 mod host;
@@ -99,7 +99,8 @@ pub(crate) fn serve(
     if method == "system.listMethods" {
         return Ok(Value::texts(pool.methods.names()));
     }
-    let (mode, name) = asynchronous::mode(method);
+    let as_task = method.strip_prefix("Async.").or_else(|| method.strip_prefix("InternalAsync."));
+    let name = as_task.unwrap_or(method);
     let Some(found) = pool.methods.get(name) else {
         if let Some(session) = parameters.first() {
             session::check(pool, host, method, session)?;
@@ -107,46 +108,25 @@ pub(crate) fn serve(
         return Err(Failure::new("MESSAGE_METHOD_UNKNOWN", [name]).into());
     };
     check_count(found, name, parameters.len())?;
-    let mut parameters = parameters.into_iter();
-    let session = match parameters.next() {
-        Some(session) if found.needs_session => session::check(pool, host, method, &session)?,
-        first => {
-            parameters = first.into_iter().chain(parameters).collect::<Vec<_>>().into_iter();
-            String::new()
-        }
+    let mut parameters = parameters.into_iter().peekable();
+    let session = match parameters.next_if(|_| found.needs_session) {
+        Some(session) => session::check(pool, host, method, &session)?,
+        None => String::new(),
     };
-    if mode == asynchronous::Mode::Task && !asynchronous::has_task(found) {
+    if as_task.is_some() && !asynchronous::has_task(found) {
         let text = format!("No async mode for this operation (rpc: {name})");
         return Err(Failure::new("Fault", [text]).into());
     }
     let arguments = found.parameters.iter().zip(parameters).map(|(kind, value)| kind.unmarshal(value));
     let arguments = arguments.collect::<Result<Vec<_>, _>>()?;
     let call = Call { pool, host, session, arguments };
-    match mode {
-        asynchronous::Mode::Plain => Ok(perform(&call, found)?),
-        asynchronous::Mode::Task => Ok(asynchronous::start(&call, method, found)),
+    match as_task {
+        None => Ok(generic::perform(&call, found.class, &found.verb)?),
+        Some(_) => Ok(asynchronous::start(&call, method, found)),
     }
 }
 
-/// Executes a call whose parameters have been checked.
-fn perform(call: &Call<'_>, method: &Method) -> Answer {
-    match method.verb {
-        Verb::Call(name) => perform_own(call, method.class, name),
-        Verb::GetAll
-        | Verb::GetAllRecords
-        | Verb::GetAllRecordsWhere
-        | Verb::GetRecord
-        | Verb::GetByUuid
-        | Verb::GetByNameLabel
-        | Verb::Get(_)
-        | Verb::Set(_)
-        | Verb::AddTo(_)
-        | Verb::RemoveFrom(_)
-        | Verb::Add(_)
-        | Verb::Remove(_) => generic::perform(call, method.class, &method.verb),
-    }
-}
-
+/// Executes a call that does more than read or write a field.
 fn perform_own(call: &Call<'_>, class: &'static Class, name: &str) -> Answer {
     let answer = match class.name.as_str() {
         "session" => session::perform(call, name),

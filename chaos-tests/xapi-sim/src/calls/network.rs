@@ -25,20 +25,17 @@ pub(super) fn perform(call: &Call<'_>, name: &str) -> Option<Answer> {
 
 fn create(call: &Call<'_>) -> Answer {
     let mut fields = constructor("network", call.argument(0), &["other_config"])?;
-    let given = |fields: &[(&str, Value)], name: &str| {
-        fields.iter().find(|(field, _)| *field == name).map(|(_, value)| value.clone())
-    };
-    let bridge = given(&fields, "bridge").map(|bridge| bridge.as_text().to_owned()).unwrap_or_default();
+    let bridge = call.argument(0).get("bridge").map_or("", Value::as_text);
     let is_reserved = RESERVED.iter().any(|reserved| bridge.starts_with(reserved));
     if is_reserved || bridge.len() > BRIDGE_BYTES_MAX {
-        return Err(Failure::invalid_value("bridge", &bridge));
+        return Err(Failure::invalid_value("bridge", bridge));
     }
-    if given(&fields, "MTU").is_some_and(|mtu| mtu.as_int() <= 0) {
+    if fields.iter().any(|(field, value)| *field == "MTU" && value.as_int() <= 0) {
         fields.push(("MTU", Value::Int(MTU_DEFAULT)));
     }
     call.pool.change(|state| {
         let exists = |name: &str| state.database.find("network", "bridge", &Value::text(name)).is_some();
-        if !bridge.is_empty() && exists(&bridge) {
+        if !bridge.is_empty() && exists(bridge) {
             return Err(Failure::new("BRIDGE_NAME_EXISTS", [bridge]));
         }
         if bridge.is_empty() {

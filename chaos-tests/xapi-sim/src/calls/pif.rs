@@ -33,12 +33,9 @@ pub(super) fn perform(call: &Call<'_>, name: &str) -> Option<Answer> {
 pub(crate) fn plug(pool: &Pool, pif: &str) -> Result<(), Failure> {
     let host = pool.host(&pool.read(|database| database.text("PIF", pif, "host").to_owned()))?;
     pool.read(|database| check_transport(database, pif))?;
-    let (transport, bridge, is_vxlan) = pool.read(|database| {
-        let tunnel = tunnel_of(database, pif);
-        let transport =
-            tunnel.as_ref().map(|tunnel| database.text("tunnel", tunnel, "transport_PIF").to_owned());
-        let is_vxlan = tunnel.is_some_and(|tunnel| database.text("tunnel", &tunnel, "protocol") == "vxlan");
-        (transport, bridge(database, pif), is_vxlan)
+    let (transport, bridge) = pool.read(|database| {
+        let transport_of = |tunnel: String| database.text("tunnel", &tunnel, "transport_PIF").to_owned();
+        (tunnel_of(database, pif).map(transport_of), bridge(database, pif))
     });
     if let Some(transport) = transport {
         if !pool.read(|database| has_address(database, &transport)) {
@@ -47,9 +44,6 @@ pub(crate) fn plug(pool: &Pool, pif: &str) -> Result<(), Failure> {
         plug(pool, &transport)?;
     }
     pool.agent.bridge_up(&host, &bridge).map_err(|error| Failure::internal(error.0))?;
-    if is_vxlan && let Err(error) = pool.agent.vxlan_port(&host, true) {
-        tracing::warn!(host = %host.name, %error, "UDP 4789 stays closed");
-    }
     pool.write(|database| {
         database.set("PIF", pif, "currently_attached", Value::Bool(true));
         database.set("PIF", pif, "MTU", Value::Int(bridge.mtu));
@@ -74,7 +68,7 @@ pub(crate) fn unplug(pool: &Pool, pif: &str) -> Result<(), Failure> {
     }
     let bridge = pool.read(|database| bridge(database, pif).name);
     pool.agent.bridge_down(&agent_host, &bridge).map_err(|error| Failure::internal(error.0))?;
-    // xapi reads the access PIF of each VXLAN tunnel, to decide whether to close the port.
+    // xapi reads the access PIF of each VXLAN tunnel, to decide whether to close UDP 4789.
     let is_unreadable = |database: &Database| {
         let mut vxlan =
             database.rows("tunnel").map(|(_, row)| row).filter(|row| row.text("protocol") == "vxlan");
@@ -84,15 +78,31 @@ pub(crate) fn unplug(pool: &Pool, pif: &str) -> Result<(), Failure> {
     if pool.read(is_unreadable) {
         return Err(Failure::new("PIF_CONFIGURATION_ERROR", [pif, ""]));
     }
-    let vxlan_ends = pool.write(|database| {
-        let had = is_vxlan_used(database, &host);
-        database.set("PIF", pif, "currently_attached", Value::Bool(false));
-        had && !is_vxlan_used(database, &host)
-    });
-    if vxlan_ends && let Err(error) = pool.agent.vxlan_port(&agent_host, false) {
-        tracing::warn!(host = %agent_host.name, %error, "UDP 4789 stays open");
-    }
+    pool.write(|database| database.set("PIF", pif, "currently_attached", Value::Bool(false)));
     Ok(())
+}
+
+/// Creates the unplugged PIF of a tunnel or a VLAN on the PIF `below`.
+pub(super) fn create_on(
+    database: &mut Database,
+    below: &str,
+    network: &str,
+    device: &str,
+    mac: &str,
+    tag: i64,
+) -> String {
+    let fields = [
+        ("device", Value::text(device)),
+        ("network", Value::text(network)),
+        ("host", database.get("PIF", below, "host").clone()),
+        ("MAC", Value::text(mac)),
+        ("MTU", Value::Int(-1)),
+        ("VLAN", Value::Int(tag)),
+        ("metrics", database.get("PIF", below, "metrics").clone()),
+        ("currently_attached", Value::Bool(false)),
+        ("IPv6", Value::texts([""])),
+    ];
+    database.create("PIF", fields)
 }
 
 /// The bridge that a PIF stands for.
@@ -169,14 +179,6 @@ fn check_unplug(database: &Database, pif: &str) -> Result<(), Failure> {
     }
 }
 
-fn is_vxlan_used(database: &Database, host: &str) -> bool {
-    database.texts("host", host, "PIFs").iter().any(|pif| {
-        let tunnel = tunnel_of(database, pif).unwrap_or_default();
-        database.is_true("PIF", pif, "currently_attached")
-            && database.text("tunnel", &tunnel, "protocol") == "vxlan"
-    })
-}
-
 fn forget(pool: &Pool, pif: &str) -> Answer {
     if pool.read(|database| tunnel_of(database, pif).is_some()) {
         return Err(Failure::new("PIF_TUNNEL_STILL_EXISTS", [pif]));
@@ -241,6 +243,6 @@ fn reconfigure_ipv6(call: &Call<'_>, pif: &str) -> Answer {
 }
 
 /// Whether a PIF's tunnel, VLAN or bond is unset: what `OpaqueRef:NULL` means, or a field that is not there.
-pub(super) fn is_null(reference: &str) -> bool {
+pub(crate) fn is_null(reference: &str) -> bool {
     reference.is_empty() || reference == NULL
 }

@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use super::{Call, void};
+use super::{Call, certificate, void};
 use crate::{
     agent::{SdnController, SdnMode},
     failure::{Answer, Failure},
@@ -93,8 +93,7 @@ pub(crate) fn notify_host(pool: &Pool, host: &str) {
             return;
         }
     };
-    let authority =
-        pool.lock().machines.get(host).and_then(|machine| machine.certificates.get(AUTHORITY).cloned());
+    let authority = certificate::files(pool, host).remove(AUTHORITY);
     let controller = pool.read(|database| {
         let (_, row) = database.rows("SDN_controller").next()?;
         let mode = match row.text("protocol") {

@@ -105,14 +105,10 @@ fn local_login(call: &Call<'_>) -> Answer {
 }
 
 fn check_password(call: &Call<'_>) -> Result<(), Failure> {
-    let (is_right, delay) = {
-        let state = call.pool.lock();
-        (state.user == call.text(0) && state.password == call.text(1), state.wrong_password_delay)
-    };
-    if is_right {
+    let state = call.pool.lock();
+    if state.user == call.text(0) && state.password == call.text(1) {
         return Ok(());
     }
-    call.pool.sleep(delay);
     Err(Failure::new("SESSION_AUTHENTICATION_FAILED", [call.text(0), "Authentication failure"]))
 }
 

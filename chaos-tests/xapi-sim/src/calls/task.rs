@@ -1,27 +1,19 @@
 //! Tasks that clients create. See `asynchronous` for the tasks of calls.
 
 use super::{Call, void};
-use crate::{failure::Answer, value::Value};
+use crate::{failure::Answer, simulator::rows::task_row, value::Value};
 
 pub(super) fn perform(call: &Call<'_>, name: &str) -> Option<Answer> {
     Some(match name {
-        "create" => Ok(create(call)),
+        "create" => Ok(Value::text(create(call, call.text(0), call.text(1)))),
         "destroy" => destroy(call),
         "cancel" => call.object("task", 0).and_then(|_| void()),
         _ => return None,
     })
 }
 
-fn create(call: &Call<'_>) -> Value {
-    let fields = [
-        ("name_label", call.argument(0).clone()),
-        ("name_description", call.argument(1).clone()),
-        ("created", Value::Date(call.pool.clock.date())),
-        ("status", Value::text("pending")),
-        ("resident_on", Value::text(call.host)),
-        ("type", Value::text("<none/>")),
-    ];
-    Value::text(call.pool.write(|database| database.create("task", fields)))
+pub(super) fn create(call: &Call<'_>, name: &str, description: &str) -> String {
+    call.pool.write(|database| task_row(database, name, description, call.host, call.pool.clock.date()))
 }
 
 fn destroy(call: &Call<'_>) -> Answer {

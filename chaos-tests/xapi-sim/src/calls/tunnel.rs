@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{
     Call,
-    pif::{is_null, plug, tunnel_of, unplug},
+    pif::{create_on, is_null, plug, tunnel_of, unplug},
     void,
 };
 use crate::{
@@ -99,25 +99,9 @@ pub(crate) fn create_rows(
     network: &str,
     protocol: &str,
 ) -> (String, String) {
-    let host = database.text("PIF", transport, "host").to_owned();
-    let metrics = database.text("PIF", transport, "metrics").to_owned();
-    let device = free_device(database, &host, "tunnel");
+    let device = free_device(database, database.text("PIF", transport, "host"), "tunnel");
     let mac = database.ids().mac();
-    let access = database.create(
-        "PIF",
-        [
-            ("device", Value::text(device)),
-            ("network", Value::text(network)),
-            ("host", Value::text(host)),
-            ("MAC", Value::text(mac)),
-            ("MTU", Value::Int(-1)),
-            ("VLAN", Value::Int(-1)),
-            ("metrics", Value::text(metrics)),
-            ("physical", Value::Bool(false)),
-            ("currently_attached", Value::Bool(false)),
-            ("IPv6", Value::texts([""])),
-        ],
-    );
+    let access = create_on(database, transport, network, &device, &mac, -1);
     let tunnel = database.create(
         "tunnel",
         [

@@ -2,7 +2,7 @@
 
 use super::{
     Call,
-    pif::{is_null, plug, tunnel_of, unplug},
+    pif::{create_on, is_null, plug, tunnel_of, unplug},
     tunnel::check_not_connected,
     void,
 };
@@ -73,22 +73,8 @@ pub(super) fn create_rows(
     tag: i64,
     network: &str,
 ) -> (String, String) {
-    let [host, device, metrics] =
-        ["host", "device", "metrics"].map(|field| database.text("PIF", tagged, field).to_owned());
-    let untagged = database.create(
-        "PIF",
-        [
-            ("device", Value::text(device)),
-            ("network", Value::text(network)),
-            ("host", Value::text(host)),
-            ("MAC", Value::text("fe:ff:ff:ff:ff:ff")),
-            ("MTU", Value::Int(-1)),
-            ("VLAN", Value::Int(tag)),
-            ("metrics", Value::text(metrics)),
-            ("currently_attached", Value::Bool(false)),
-            ("IPv6", Value::texts([""])),
-        ],
-    );
+    let device = database.text("PIF", tagged, "device").to_owned();
+    let untagged = create_on(database, tagged, network, &device, "fe:ff:ff:ff:ff:ff", tag);
     let fields = [
         ("tagged_PIF", Value::text(tagged)),
         ("untagged_PIF", Value::text(&untagged)),

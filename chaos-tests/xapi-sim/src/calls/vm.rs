@@ -137,25 +137,16 @@ fn run(pool: &Pool, vm: &str, state: &str, host: &str) -> Result<(), Failure> {
 
 /// Stops a VM, which runs or is suspended.
 pub(crate) fn stop(pool: &Pool, vm: &str) -> Result<(), Failure> {
-    let is_suspended = pool.read(|database| database.text("VM", vm, "power_state") == "Suspended");
-    if !is_suspended {
+    if pool.read(|database| database.text("VM", vm, "power_state") != "Suspended") {
         pool.read(|database| check_state(database, vm, "Running"))?;
-    }
-    let (host, domain) = running_on(pool, vm);
-    let vifs = pool.read(|database| database.texts("VM", vm, "VIFs"));
-    for vif in
-        vifs.iter().filter(|vif| pool.read(|database| database.is_true("VIF", vif, "currently_attached")))
-    {
-        if !is_suspended {
-            unplug(pool, vif, &host, domain)?;
+        let (host, domain) = running_on(pool, vm);
+        for vif in pool.read(|database| database.texts("VM", vm, "VIFs")) {
+            if pool.read(|database| database.is_true("VIF", &vif, "currently_attached")) {
+                unplug(pool, &vif, &host, domain)?;
+            }
         }
     }
-    pool.write(|database| {
-        for vif in &vifs {
-            database.set("VIF", vif, "currently_attached", Value::Bool(false));
-        }
-        halt(database, vm);
-    });
+    pool.write(|database| halt(database, vm));
     Ok(())
 }
 
@@ -166,10 +157,7 @@ fn suspend(pool: &Pool, vm: &str) -> Result<(), Failure> {
     for vif in pool.read(|database| database.texts("VM", vm, "VIFs")) {
         unplug(pool, &vif, &host, domain)?;
     }
-    pool.write(|database| {
-        halt(database, vm);
-        database.set("VM", vm, "power_state", Value::text("Suspended"));
-    });
+    pool.write(|database| end_domain(database, vm, "Suspended"));
     Ok(())
 }
 
@@ -203,8 +191,15 @@ pub(crate) fn migrate(pool: &Pool, vm: &str, host: &str) -> Result<(), Failure> 
 
 /// Marks a VM as halted, as after the failure of its host.
 pub(crate) fn halt(database: &mut Database, vm: &str) {
+    for vif in database.texts("VM", vm, "VIFs") {
+        database.set("VIF", &vif, "currently_attached", Value::Bool(false));
+    }
+    end_domain(database, vm, "Halted");
+}
+
+fn end_domain(database: &mut Database, vm: &str, state: &str) {
     database.set("VM", vm, "domid", Value::Int(NO_DOMAIN));
-    database.set("VM", vm, "power_state", Value::text("Halted"));
+    database.set("VM", vm, "power_state", Value::text(state));
     database.set("VM", vm, "resident_on", Value::null_ref());
 }
 
@@ -214,12 +209,17 @@ fn destroy(pool: &Pool, vm: &str) -> Answer {
             check_state(database, vm, "Halted")
                 .map_err(|_| Failure::new("VM_BAD_POWER_STATE", [vm, "halted, suspended", "running"]))?;
         }
-        for vif in database.texts("VM", vm, "VIFs") {
-            database.destroy("VIF", &vif);
-        }
-        database.destroy("VM", vm);
+        remove(database, vm);
         void()
     })
+}
+
+/// Removes the records of a VM and its VIFs.
+pub(crate) fn remove(database: &mut Database, vm: &str) {
+    for vif in database.texts("VM", vm, "VIFs") {
+        database.destroy("VIF", &vif);
+    }
+    database.destroy("VM", vm);
 }
 
 fn running_on(pool: &Pool, vm: &str) -> (String, i64) {

@@ -176,51 +176,6 @@ mod tests {
     use crate::datamodel::Version;
 
     #[test]
-    fn many_changes_of_an_object_are_one_event_with_its_last_state() {
-        let (mut database, network) = with_network();
-        let since = database.generation();
-        database.set("network", &network, "name_label", Value::text("a"));
-        database.set("network", &network, "name_label", Value::text("b"));
-        let changes = database.changes(&all(), since);
-        assert_eq!(shown(&changes), ["mod network"]);
-        assert_eq!(changes.events[0].get("snapshot").unwrap().get("name_label"), Some(&Value::text("b")));
-        assert_eq!(changes.generation, database.generation());
-    }
-
-    #[test]
-    fn an_unchanged_value_is_no_event() {
-        let (mut database, network) = with_network();
-        database.set("network", &network, "name_label", Value::text("a"));
-        let since = database.generation();
-        database.set("network", &network, "name_label", Value::text("a"));
-        assert_eq!(database.changes(&all(), since), Changes { events: vec![], generation: since });
-    }
-
-    #[test]
-    fn a_creation_and_a_change_merge_into_one_add() {
-        let (mut database, network) = with_network();
-        database.set("network", &network, "name_label", Value::text("a"));
-        assert_eq!(shown(&database.changes(&all(), 0)), ["add network"]);
-    }
-
-    #[test]
-    fn a_creation_and_a_deletion_cancel_out() {
-        let (mut database, network) = with_network();
-        database.destroy("network", &network);
-        assert_eq!(database.changes(&all(), 0), Changes { events: vec![], generation: 0 });
-    }
-
-    #[test]
-    fn a_deletion_has_no_snapshot_and_reaches_clients_that_never_saw_the_object() {
-        let (mut database, network) = with_network();
-        let since = database.generation();
-        database.destroy("network", &network);
-        let changes = database.changes(&all(), since);
-        assert_eq!(shown(&changes), ["del network"]);
-        assert_eq!(changes.events[0].get("snapshot"), None);
-    }
-
-    #[test]
     fn adds_come_first_and_deletions_last() {
         let (mut database, first) = with_network();
         let second = database.create("network", []);

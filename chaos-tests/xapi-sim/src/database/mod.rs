@@ -57,28 +57,16 @@ impl Database {
     pub fn create<'a>(&mut self, class: &str, fields: impl IntoIterator<Item = (&'a str, Value)>) -> String {
         let reference = self.ids.reference();
         let uuid = self.ids.uuid();
-        self.create_as(class, &reference, [("uuid", Value::text(uuid))].into_iter().chain(fields));
-        reference
-    }
-
-    /// Creates a row with a reference that the caller chose.
-    ///
-    /// # Panics
-    /// If there is no such class.
-    pub fn create_as<'a>(
-        &mut self,
-        class: &str,
-        reference: &str,
-        fields: impl IntoIterator<Item = (&'a str, Value)>,
-    ) {
         let class = known(class);
         self.generation += 1;
         let mut row = Row::new(class, self.version, self.generation);
+        row.put("uuid", Value::text(uuid));
         for (field, value) in fields {
             row.put(field, value);
         }
-        self.table_mut(class).insert(reference, row);
-        self.link(&class.name, reference);
+        self.table_mut(class).insert(&reference, row);
+        self.link(&class.name, &reference);
+        reference
     }
 
     /// Whether the row is there.
@@ -151,6 +139,13 @@ impl Database {
         if is_relation {
             self.link(&class.name, reference);
         }
+    }
+
+    /// Sets or removes a key of a row's `other_config`.
+    pub(crate) fn set_key(&mut self, class: &str, reference: &str, key: &str, value: Option<&str>) {
+        let old = self.get(class, reference, "other_config").entries().iter();
+        let kept = old.map(|(name, value)| (name.as_str(), value.as_text())).filter(|(name, _)| *name != key);
+        self.set(class, reference, "other_config", Value::map(kept.chain(value.map(|value| (key, value)))));
     }
 
     /// Marks a row as changed, though nothing about it is.

@@ -7,42 +7,26 @@
 use super::{Database, known};
 use crate::value::Value;
 
-/// A reference and the set that mirrors it.
-struct Relation {
-    class: &'static str,
-    field: &'static str,
-    other_class: &'static str,
-    other_field: &'static str,
-}
-
-const fn relation(
-    class: &'static str,
-    field: &'static str,
-    other_class: &'static str,
-    other_field: &'static str,
-) -> Relation {
-    Relation { class, field, other_class, other_field }
-}
-
-const RELATIONS: &[Relation] = &[
-    relation("PIF", "host", "host", "PIFs"),
-    relation("PIF", "network", "network", "PIFs"),
-    relation("PIF", "bond_slave_of", "Bond", "slaves"),
-    relation("VIF", "network", "network", "VIFs"),
-    relation("VIF", "VM", "VM", "VIFs"),
-    relation("VM", "resident_on", "host", "resident_VMs"),
-    relation("VM", "snapshot_of", "VM", "snapshots"),
-    relation("tunnel", "access_PIF", "PIF", "tunnel_access_PIF_of"),
-    relation("tunnel", "transport_PIF", "PIF", "tunnel_transport_PIF_of"),
-    relation("Bond", "master", "PIF", "bond_master_of"),
-    relation("VLAN", "tagged_PIF", "PIF", "VLAN_slave_of"),
-    relation("task", "subtask_of", "task", "subtasks"),
-    relation("Certificate", "host", "host", "certificates"),
+/// The class and field of a reference, and those of the set that mirrors it.
+const RELATIONS: &[(&str, &str, &str, &str)] = &[
+    ("PIF", "host", "host", "PIFs"),
+    ("PIF", "network", "network", "PIFs"),
+    ("PIF", "bond_slave_of", "Bond", "slaves"),
+    ("VIF", "network", "network", "VIFs"),
+    ("VIF", "VM", "VM", "VIFs"),
+    ("VM", "resident_on", "host", "resident_VMs"),
+    ("VM", "snapshot_of", "VM", "snapshots"),
+    ("tunnel", "access_PIF", "PIF", "tunnel_access_PIF_of"),
+    ("tunnel", "transport_PIF", "PIF", "tunnel_transport_PIF_of"),
+    ("Bond", "master", "PIF", "bond_master_of"),
+    ("VLAN", "tagged_PIF", "PIF", "VLAN_slave_of"),
+    ("task", "subtask_of", "task", "subtasks"),
+    ("Certificate", "host", "host", "certificates"),
 ];
 
 /// Whether another object mirrors the field.
 pub(super) fn is_relation(class: &str, field: &str) -> bool {
-    RELATIONS.iter().any(|relation| relation.class == class && relation.field == field)
+    RELATIONS.iter().any(|(owner, name, ..)| *owner == class && *name == field)
 }
 
 impl Database {
@@ -60,12 +44,12 @@ impl Database {
 
     fn mirror(&mut self, class: &str, reference: &str, change: impl Fn(&mut Vec<Value>, &str)) {
         let generation = self.generation;
-        for relation in RELATIONS.iter().filter(|relation| relation.class == class) {
-            let other = self.text(class, reference, relation.field).to_owned();
-            let Some(row) = self.table_mut(known(relation.other_class)).get_mut(&other) else { continue };
-            let mut members = row.get(relation.other_field).members().to_vec();
+        for (_, field, other_class, other_field) in RELATIONS.iter().filter(|(owner, ..)| *owner == class) {
+            let other = self.text(class, reference, field).to_owned();
+            let Some(row) = self.table_mut(known(other_class)).get_mut(&other) else { continue };
+            let mut members = row.get(other_field).members().to_vec();
             change(&mut members, reference);
-            row.put(relation.other_field, Value::Set(members));
+            row.put(other_field, Value::Set(members));
             row.modified = generation;
         }
     }

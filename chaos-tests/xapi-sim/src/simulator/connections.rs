@@ -6,6 +6,8 @@ use std::{
     sync::Arc,
 };
 
+use openssl::hash::MessageDigest;
+
 use super::{
     Simulator,
     spec::{HostSpec, Listen, PoolSpec, StartError},
@@ -13,7 +15,10 @@ use super::{
 use crate::{
     pool::Pool,
     value::Value,
-    wire::{listener::Endpoint, tls::Certificate},
+    wire::{
+        listener::Endpoint,
+        tls::{Certificate, fingerprint},
+    },
 };
 
 /// How often another free port is tried when one of the addresses has it taken.
@@ -27,7 +32,7 @@ pub(super) fn open(
     listen: Listen,
 ) -> Result<(Listen, BTreeMap<String, Arc<Endpoint>>), StartError> {
     let addresses: Vec<IpAddr> = spec.hosts.iter().map(|host| host.address).collect();
-    let (port, listeners) = bind_all(&addresses, listen.port, &listen)?;
+    let (port, listeners) = bind_all(&addresses, &listen)?;
     let listen = Listen { port, ..listen };
     let mut endpoints = BTreeMap::new();
     for ((host, spec), listener) in hosts.iter().zip(&spec.hosts).zip(listeners) {
@@ -59,7 +64,7 @@ impl Listen {
             let failed_tls = |source| StartError::Certificate { host: spec.name.clone(), source };
             let certificate = certificate(spec).map_err(failed_tls)?;
             acceptor = Some(certificate.acceptor().map_err(failed_tls)?);
-            let fingerprint = certificate.fingerprint().map_err(failed_tls)?;
+            let fingerprint = fingerprint(&certificate.x509, MessageDigest::sha256()).map_err(failed_tls)?;
             pool.write(|database| {
                 let fields = [
                     ("type", Value::text("host")),
@@ -107,11 +112,11 @@ impl Simulator {
 
 /// Listens on the same port of all addresses. For port 0 it tries several, because a port may be free on only
 /// some addresses.
-fn bind_all(addresses: &[IpAddr], port: u16, listen: &Listen) -> Result<(u16, Vec<TcpListener>), StartError> {
-    let mut tries = if port == 0 { TRIES } else { 1 };
+fn bind_all(addresses: &[IpAddr], listen: &Listen) -> Result<(u16, Vec<TcpListener>), StartError> {
+    let mut tries = if listen.port == 0 { TRIES } else { 1 };
     loop {
         tries -= 1;
-        match try_bind_all(addresses, port, listen) {
+        match try_bind_all(addresses, listen) {
             Ok(bound) => return Ok(bound),
             Err(error) if tries == 0 => return Err(error),
             Err(error) => tracing::debug!(%error, "another port is tried"),
@@ -119,13 +124,9 @@ fn bind_all(addresses: &[IpAddr], port: u16, listen: &Listen) -> Result<(u16, Ve
     }
 }
 
-fn try_bind_all(
-    addresses: &[IpAddr],
-    port: u16,
-    listen: &Listen,
-) -> Result<(u16, Vec<TcpListener>), StartError> {
-    let first = bind(addresses[0], port, listen)?;
-    let address = SocketAddr::new(addresses[0], port);
+fn try_bind_all(addresses: &[IpAddr], listen: &Listen) -> Result<(u16, Vec<TcpListener>), StartError> {
+    let first = bind(addresses[0], listen.port, listen)?;
+    let address = SocketAddr::new(addresses[0], listen.port);
     let port = first.local_addr().map_err(|source| StartError::Bind { address, source })?.port();
     let others = addresses[1..].iter().map(|address| bind(*address, port, listen));
     let listeners: Result<Vec<_>, _> = std::iter::once(Ok(first)).chain(others).collect();

@@ -66,14 +66,7 @@ impl Simulator {
             return Err(Failure::new("VM_TO_IMPORT_IS_NOT_NEWER_VERSION", [vm.as_str(), "0", "0"]));
         }
         let (task, vm) = self.edit(|database| {
-            let fields = [
-                ("name_label", Value::text("VM.import")),
-                ("created", Value::Date(date)),
-                ("status", Value::text("pending")),
-                ("resident_on", Value::text(host)),
-                ("type", Value::text("<none/>")),
-            ];
-            let task = database.create("task", fields);
+            let task = rows::task_row(database, "VM.import", "", &host, date);
             let vm = rows::vm_row(database, &exported.name);
             if options.is_restore {
                 database.set("VM", &vm, "uuid", Value::text(&exported.uuid));
@@ -114,7 +107,7 @@ impl Simulator {
                 let network = self.edit(|database| database.create("network", fields.clone()));
                 made.push(("network", network.clone()));
                 // The mark comes with a write of its own.
-                self.edit(|database| mark(database, &network, task));
+                self.edit(|database| database.set_key("network", &network, IMPORT_TASK, Some(task)));
                 network
             });
             networks.insert(old, network);
@@ -142,12 +135,4 @@ fn find_network(database: &Database, exported: &Fields) -> Option<String> {
         let (_, wanted) = exported.iter().find(|(name, _)| *name == field)?;
         database.find("network", field, wanted)
     })
-}
-
-fn mark(database: &mut Database, network: &str, task: &str) {
-    let mut entries = database.get("network", network, "other_config").entries().to_vec();
-    entries.retain(|(key, _)| key != IMPORT_TASK);
-    entries.push((IMPORT_TASK.to_owned(), Value::text(task)));
-    entries.sort_by(|one, other| one.0.cmp(&other.0));
-    database.set("network", network, "other_config", Value::Map(entries));
 }

@@ -9,7 +9,7 @@ use std::{
 
 use super::{HostSpec, PoolSpec, Simulator, StartError, machine, rows};
 use crate::{
-    calls::{configure_controller, create_tunnel_rows, destroy_host, pif},
+    calls::{certificate, configure_controller, create_tunnel_rows, destroy_host, pif, vif::local_pif},
     clock::Clock,
     database::Database,
     pool::{Condition, FOR_EVER, Pool},
@@ -60,9 +60,6 @@ impl Simulator {
             rows::interfaces(database, &host, spec);
             rows::control_domain(database, &host, &spec.name);
         });
-        if let Some(agent_host) = pool.agent_host(&host) {
-            pool.agent.started(&agent_host);
-        }
         self.edit(|database| rows::set_live(database, &host, true));
         self.bring_up_bridges(&host);
         Ok(())
@@ -78,8 +75,7 @@ impl Simulator {
 
     /// The CA certificates in a host's file system, as PEM by their names.
     pub fn certificates(&self, name: &str) -> BTreeMap<String, String> {
-        let host = self.host(name);
-        self.0.pool.lock().machines[&host].certificates.clone()
+        certificate::files(&self.0.pool, &self.host(name))
     }
 
     /// Enables a host, or puts it into maintenance.
@@ -104,16 +100,11 @@ impl Simulator {
             machine.condition = Condition::Crashed;
             machine.heartbeat = Instant::now();
         });
-        self.notify_stopped(&host);
     }
 
-    /// Only the XAPI of a host hangs, as when its dom0 is too busy: its switch works on.
+    /// The XAPI of a host hangs, as when its dom0 is too busy. Its clients see a crash.
     pub fn freeze_host(&self, name: &str) {
-        let host = self.host(name);
-        self.machine(&host, |machine| {
-            machine.condition = Condition::Crashed;
-            machine.heartbeat = Instant::now();
-        });
+        self.crash_host(name);
     }
 
     /// Resumes a frozen host.
@@ -132,18 +123,14 @@ impl Simulator {
             rows::set_live(database, &host, false);
         });
         self.stop_xapi(&host, name);
-        self.notify_stopped(&host);
     }
 
-    /// Boots a crashed or stopped host with an empty OVSDB. In order: the host is marked alive, its access
+    /// Boots a crashed or stopped host. In order: the host is marked alive, its access
     /// PIFs are marked unplugged, its bridges come up, its switch gets the controller, and it is enabled.
     /// Booting the master disables all hosts for a few seconds.
     pub fn boot_host(&self, name: &str) {
         let pool = &self.0.pool;
         let host = self.host(name);
-        if let Some(agent_host) = pool.agent_host(&host) {
-            pool.agent.started(&agent_host);
-        }
         if self.has_orphaned_tunnel(&host) {
             return self.stop_xapi(&host, name);
         }
@@ -215,7 +202,6 @@ impl Simulator {
     pub fn eject_host(&self, name: &str) {
         let host = self.host(name);
         let pool = &self.0.pool;
-        self.notify_stopped(&host);
         self.set_enabled(name, false);
         let uuid = self.edit(|database| {
             let uuid = database.text("host", &host, "uuid").to_owned();
@@ -234,11 +220,8 @@ impl Simulator {
         let endpoint = self.endpoints().get(name).cloned().expect("each host has an endpoint");
         let (alone, own) = self.standalone(&HostSpec::new(name, endpoint.address), &uuid);
         endpoint.cut();
-        endpoint.move_to(Arc::clone(&alone), own.clone());
+        endpoint.move_to(Arc::clone(&alone), own);
         pool.change(|state| state.machines.remove(&host));
-        if let Some(agent_host) = alone.agent_host(&own) {
-            alone.agent.started(&agent_host);
-        }
         self.0.others.lock().unwrap_or_else(std::sync::PoisonError::into_inner).push(alone);
     }
 
@@ -252,11 +235,7 @@ impl Simulator {
     /// Writes a CA certificate into a host's file system, or removes it, without XAPI: as an upgrade or an
     /// administrator does.
     pub fn write_ca_file(&self, host: &str, file: &str, pem: Option<&str>) {
-        let host = self.host(host);
-        self.machine(&host, |machine| match pem {
-            Some(pem) => drop(machine.certificates.insert(file.to_owned(), pem.to_owned())),
-            None => drop(machine.certificates.remove(file)),
-        });
+        certificate::write(&self.0.pool, &self.host(host), file, pem);
     }
 
     /// Ends all connections to a host, whatever they do.
@@ -272,8 +251,7 @@ impl Simulator {
         let pool = &self.0.pool;
         let pifs = pool.read(|database| {
             let is_lazy = |pif: &String| {
-                let is_slave =
-                    !["", crate::value::NULL].contains(&database.text("PIF", pif, "bond_slave_of"));
+                let is_slave = !pif::is_null(database.text("PIF", pif, "bond_slave_of"));
                 let is_bare_vlan =
                     database.get("PIF", pif, "VLAN").as_int() >= 0 && !pif::has_address(database, pif);
                 is_slave || is_bare_vlan || pif::tunnel_of(database, pif).is_some()
@@ -297,11 +275,7 @@ impl Simulator {
             pool.sleep(pool.clock.scaled(STARTING));
             for (enabled, host) in hosts.into_iter().enumerate() {
                 pool.wait(FOR_EVER, |state| (enabled < state.enabling_limit).then_some(()));
-                pool.write(|database| {
-                    if database.has("host", &host) {
-                        database.set("host", &host, "enabled", Value::Bool(true));
-                    }
-                });
+                pool.write(|database| database.set("host", &host, "enabled", Value::Bool(true)));
                 pool.sleep(pool.clock.scaled(BETWEEN));
             }
         };
@@ -342,12 +316,6 @@ impl Simulator {
         self.reset_connections(&name.unwrap_or_default());
     }
 
-    fn notify_stopped(&self, host: &str) {
-        if let Some(agent_host) = self.0.pool.agent_host(host) {
-            self.0.pool.agent.stopped(&agent_host);
-        }
-    }
-
     /// A pool of one host, which keeps its uuid.
     fn standalone(&self, host: &HostSpec, uuid: &str) -> (Arc<Pool>, String) {
         let seed = self.0.pool.write(|database| database.ids().next());
@@ -384,9 +352,7 @@ fn copy_tunnels(database: &mut Database, host: &str) {
         })
         .collect();
     for (network, transport_network, protocol) in tunnels {
-        let pifs = database.texts("network", &transport_network, "PIFs");
-        let transport = pifs.into_iter().find(|pif| database.text("PIF", pif, "host") == host);
-        if let Some(transport) = transport {
+        if let Some(transport) = local_pif(database, &transport_network, host) {
             create_tunnel_rows(database, &transport, &network, &protocol);
         }
     }
@@ -394,12 +360,8 @@ fn copy_tunnels(database: &mut Database, host: &str) {
 
 fn halt_vms(database: &mut Database, host: &str) {
     for vm in database.texts("host", host, "resident_VMs") {
-        if database.is_true("VM", &vm, "is_control_domain") {
-            continue;
+        if !database.is_true("VM", &vm, "is_control_domain") {
+            crate::calls::halt_vm(database, &vm);
         }
-        for vif in database.texts("VM", &vm, "VIFs") {
-            database.set("VIF", &vif, "currently_attached", Value::Bool(false));
-        }
-        crate::calls::halt_vm(database, &vm);
     }
 }

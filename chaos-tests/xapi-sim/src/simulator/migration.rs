@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Simulator, rows, vms::remove};
+use super::{Simulator, rows};
 use crate::{
     calls::vm,
     database::Database,
@@ -42,13 +42,13 @@ impl Simulator {
         }
         let is_running = here.text("VM", &vm, "power_state") == "Running";
         if is_running && let Err(failure) = vm::start(&to.0.pool, &received[0], &to.host(host)) {
-            to.edit(|there| received.iter().for_each(|vm| remove(there, vm)));
+            to.edit(|there| received.iter().for_each(|vm| vm::remove(there, vm)));
             return Err(failure);
         }
         if is_running {
             vm::stop(&self.0.pool, &vm)?;
         }
-        self.edit(|here| all.iter().for_each(|vm| remove(here, vm)));
+        self.edit(|here| all.iter().for_each(|vm| vm::remove(here, vm)));
         Ok(())
     }
 }

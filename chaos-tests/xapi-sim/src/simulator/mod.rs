@@ -19,7 +19,7 @@ mod vms;
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 pub use exports::{ExportedVm, ImportOptions};
@@ -32,7 +32,6 @@ use crate::{
     fault::Fault,
     journal::CallRecord,
     pool::{Condition, Machine, Pool, State},
-    value::Value,
     wire::listener::Endpoint,
 };
 
@@ -113,11 +112,6 @@ impl Simulator {
         self.0.pool.change(|state| state.faults.clear());
     }
 
-    /// Sets the delay before a wrong password is rejected.
-    pub fn set_wrong_password_delay(&self, delay: Duration) {
-        self.0.pool.change(|state| state.wrong_password_delay = delay);
-    }
-
     /// Changes the password of the one user.
     pub fn set_password(&self, password: &str) {
         self.0.pool.change(|state| password.clone_into(&mut state.password));
@@ -146,15 +140,7 @@ impl Simulator {
 
     /// Sets or removes a key of the pool's `other_config`: `xo:clientInfo:..` and the like.
     pub fn set_pool_key(&self, key: &str, value: Option<&str>) {
-        self.edit(|database| {
-            let pool = database.pool();
-            let old = database.get("pool", &pool, "other_config").entries().to_vec();
-            let kept = old.into_iter().filter(|(name, _)| name != key);
-            let mut entries: Vec<_> =
-                kept.chain(value.map(|value| (key.to_owned(), Value::text(value)))).collect();
-            entries.sort_by(|one, other| one.0.cmp(&other.0));
-            database.set("pool", &pool, "other_config", Value::Map(entries));
-        });
+        self.edit(|database| database.set_key("pool", &database.pool(), key, value));
     }
 
     /// The reference of a host.
@@ -202,7 +188,6 @@ fn state(spec: &PoolSpec, database: Database, hosts: &[String]) -> State {
         backup: None,
         user: spec.user.clone(),
         password: spec.password.clone(),
-        wrong_password_delay: Duration::ZERO,
         faults: Vec::new(),
         local_sessions: Vec::new(),
         registered: BTreeMap::new(),

@@ -6,7 +6,6 @@ use super::{InterfaceSpec, Simulator, rows};
 use crate::{
     calls::{destroy_tunnel, pif, vif::local_pif},
     failure::Failure,
-    value::Value,
 };
 
 impl Simulator {
@@ -80,13 +79,6 @@ impl Simulator {
     /// Sets or removes a key of a network's `other_config`.
     pub fn set_network_key(&self, label: &str, key: &str, value: Option<&str>) {
         let network = self.network(label);
-        self.edit(|database| {
-            let old = database.get("network", &network, "other_config").entries().to_vec();
-            let kept = old.into_iter().filter(|(name, _)| name != key);
-            let mut entries: Vec<_> =
-                kept.chain(value.map(|value| (key.to_owned(), Value::text(value)))).collect();
-            entries.sort_by(|one, other| one.0.cmp(&other.0));
-            database.set("network", &network, "other_config", Value::Map(entries));
-        });
+        self.edit(|database| database.set_key("network", &network, key, value));
     }
 }

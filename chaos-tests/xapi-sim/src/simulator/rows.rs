@@ -179,6 +179,19 @@ pub(crate) fn vm_row(database: &mut Database, name: &str) -> String {
     )
 }
 
+/// A pending task.
+pub(crate) fn task_row(database: &mut Database, name: &str, about: &str, host: &str, date: String) -> String {
+    let fields = [
+        ("name_label", Value::text(name)),
+        ("name_description", Value::text(about)),
+        ("created", Value::Date(date)),
+        ("status", Value::text("pending")),
+        ("resident_on", Value::text(host)),
+        ("type", Value::text("<none/>")),
+    ];
+    database.create("task", fields)
+}
+
 /// Marks a host as alive or dead in the database, regardless of its real state.
 pub(super) fn set_live(database: &mut Database, host: &str, is_live: bool) {
     let metrics = database.text("host", host, "metrics").to_owned();

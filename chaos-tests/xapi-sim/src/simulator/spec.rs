@@ -162,13 +162,3 @@ impl Listen {
         Listen { binder: Arc::new(binder), ..self }
     }
 }
-
-impl fmt::Debug for Listen {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter
-            .debug_struct("Listen")
-            .field("port", &self.port)
-            .field("is_https", &self.is_https)
-            .finish_non_exhaustive()
-    }
-}

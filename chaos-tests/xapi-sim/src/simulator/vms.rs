@@ -1,7 +1,7 @@
 //! VM lifecycle: create, start, stop and migrate.
 
 use super::{Simulator, rows};
-use crate::{calls::vm, database::Database, failure::Failure, value::Value};
+use crate::{calls::vm, failure::Failure, value::Value};
 
 impl Simulator {
     /// The reference of a VM.
@@ -59,7 +59,7 @@ impl Simulator {
     /// Deletes a VM and its VIFs in any power state.
     pub fn destroy_vm(&self, name: &str) {
         let vm = self.vm(name);
-        self.edit(|database| remove(database, &vm));
+        self.edit(|database| vm::remove(database, &vm));
     }
 
     /// Starts a VM on a host.
@@ -85,12 +85,4 @@ impl Simulator {
     pub fn migrate_vm(&self, name: &str, host: &str) -> Result<(), Failure> {
         vm::migrate(&self.0.pool, &self.vm(name), &self.host(host))
     }
-}
-
-/// Removes the records of a VM and its VIFs.
-pub(super) fn remove(database: &mut Database, vm: &str) {
-    for vif in database.texts("VM", vm, "VIFs") {
-        database.destroy("VIF", &vif);
-    }
-    database.destroy("VM", vm);
 }

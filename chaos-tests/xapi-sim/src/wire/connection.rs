@@ -82,19 +82,14 @@ fn serve_requests(endpoint: &Arc<Endpoint>, socket: &TcpStream, mut stream: impl
         if !may_answer(&backend) {
             return Ok(());
         }
-        match respond(&backend, &head, &body) {
-            Next::Continue(bytes) => {
-                stream.write_all(&bytes)?;
-                stream.flush()?;
-                if !head.keep_alive {
-                    return socket.shutdown(Shutdown::Both);
-                }
-            }
-            Next::Finish(bytes) => {
-                stream.write_all(&bytes)?;
-                stream.flush()?;
-                return socket.shutdown(Shutdown::Both);
-            }
+        let (bytes, stays_open) = match respond(&backend, &head, &body) {
+            Next::Continue(bytes) => (bytes, head.keep_alive),
+            Next::Finish(bytes) => (bytes, false),
+        };
+        stream.write_all(&bytes)?;
+        stream.flush()?;
+        if !stays_open {
+            return socket.shutdown(Shutdown::Both);
         }
     }
 }

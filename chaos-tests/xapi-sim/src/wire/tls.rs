@@ -69,13 +69,6 @@ impl Certificate {
         Ok(Certificate { x509: X509::from_pem(certificate)?, key: PKey::private_key_from_pem(key)? })
     }
 
-    /// The SHA-256 of the certificate in XAPI's writing, `AB:CD:..`.
-    pub(crate) fn fingerprint(&self) -> Result<String, ErrorStack> {
-        let digest = self.x509.digest(MessageDigest::sha256())?;
-        let octets: Vec<String> = digest.iter().map(|octet| format!("{octet:02X}")).collect();
-        Ok(octets.join(":"))
-    }
-
     /// Builds the TLS acceptor for a listener.
     pub(crate) fn acceptor(&self) -> Result<SslAcceptor, ErrorStack> {
         let mut builder = SslAcceptor::mozilla_intermediate(SslMethod::tls_server())?;
@@ -84,6 +77,11 @@ impl Certificate {
         builder.set_private_key(&self.key)?;
         Ok(builder.build())
     }
+}
+
+/// A digest of a certificate in XAPI's writing, `AB:CD:..`.
+pub(crate) fn fingerprint(x509: &X509, digest: MessageDigest) -> Result<String, ErrorStack> {
+    Ok(x509.digest(digest)?.iter().map(|octet| format!("{octet:02X}")).collect::<Vec<_>>().join(":"))
 }
 
 fn restrict(builder: &mut SslContextBuilder) -> Result<(), ErrorStack> {

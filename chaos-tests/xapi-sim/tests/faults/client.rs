@@ -1,14 +1,16 @@
 //! A client that keeps its connection and its session.
 
 use std::{
-    io::{self, Read, Write},
+    io,
     net::TcpStream,
     thread::{self, JoinHandle},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use asterism_xapi_sim::Simulator;
 use serde_json::{Value as Json, json};
+
+use crate::support::exchange;
 
 /// Longer than anything takes that is to end by itself.
 const LIMIT: Duration = Duration::from_secs(30);
@@ -71,25 +73,7 @@ impl Client {
     /// A call with these parameters and no others.
     pub(super) fn call_plainly(&mut self, method: &str, parameters: Json) -> io::Result<Json> {
         let body = json!({ "jsonrpc": "2.0", "method": method, "params": parameters, "id": 1 }).to_string();
-        let answer =
-            self.send(&format!("POST /jsonrpc HTTP/1.1\r\nContent-Length: {}\r\n\r\n{body}", body.len()))?;
-        let (_, body) = answer.split_once("\r\n\r\n").unwrap();
-        serde_json::from_str(body).map_err(io::Error::other)
-    }
-
-    /// Sends text, and reads an answer whole.
-    fn send(&mut self, text: &str) -> io::Result<String> {
-        self.stream.write_all(text.as_bytes())?;
-        let mut bytes = Vec::new();
-        let mut chunk = [0; 4096];
-        while !is_whole(&bytes) {
-            let count = self.stream.read(&mut chunk)?;
-            if count == 0 {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
-            bytes.extend_from_slice(&chunk[..count]);
-        }
-        String::from_utf8(bytes).map_err(io::Error::other)
+        serde_json::from_str(&exchange(&mut self.stream, "/jsonrpc", &body)?.body).map_err(io::Error::other)
     }
 
     /// Makes a call on another connection, and answers at once; the answer comes with `join`.
@@ -105,20 +89,4 @@ fn failure_of(answer: &Json) -> Vec<String> {
     std::iter::once(text(&error["message"]))
         .chain(error["data"].as_array().unwrap().iter().map(text))
         .collect()
-}
-
-/// Waits until something is so.
-pub(super) fn until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let deadline = Instant::now() + LIMIT;
-    while !is_so() {
-        assert!(Instant::now() < deadline, "never: {what}");
-        thread::sleep(Duration::from_millis(1));
-    }
-}
-
-fn is_whole(bytes: &[u8]) -> bool {
-    let Some(end) = bytes.windows(4).position(|four| four == b"\r\n\r\n") else { return false };
-    let head = String::from_utf8_lossy(&bytes[..end]).to_ascii_lowercase();
-    let length = head.lines().find_map(|line| line.strip_prefix("content-length:")?.trim().parse().ok());
-    bytes.len() - end - 4 >= length.unwrap_or(0)
 }

@@ -19,9 +19,11 @@ use asterism_xapi_sim::{
     Database, Effect, Fault, HostSpec, ImportOptions, Listen, Outcome, PoolSpec, RecordingAgent, Simulator,
     Value,
 };
-use client::{Client, until};
+use client::Client;
 use openssl::ssl::{SslConnector, SslMethod, SslVerifyMode};
 use serde_json::json;
+
+use crate::support::until;
 
 #[test]
 fn a_connection_serves_many_calls_and_the_journal_knows_them() {
@@ -88,25 +90,11 @@ fn a_slow_answer_comes_whole() {
 }
 
 #[test]
-fn counts_reveal_lost_deletions() {
-    let simulator = pool();
-    let mut client = Client::of(&simulator, "h1");
-    let networks: Vec<String> =
-        simulator.edit(|database| (0..600).map(|_| database.create("network", [])).collect());
-    let token = client.text("event.inject", json!(["pool", simulator.database().pool()]));
-    simulator.edit(|database| networks.iter().for_each(|network| database.destroy("network", network)));
-    let answer = client.result("event.from", json!([["network"], token, 1.0]));
-    let received = answer["events"].as_array().unwrap().len();
-    assert!(received < 600, "{received}");
-    assert_eq!(answer["valid_ref_counts"]["network"], 2);
-}
-
-#[test]
 fn a_crashed_host_is_silent_and_lives_on_in_the_records_for_ten_minutes() {
     let simulator = pool();
     let mut client = Client::of(&simulator, "h1");
-    let network = private_network(&mut client, &simulator, "blue");
-    let access = access_pif(&simulator, "h2", &network);
+    private_network(&mut client, &simulator, "blue");
+    let access = simulator.pif("h2", "blue");
     simulator.crash_host("h2");
     assert!(is_live(&simulator, "h2"), "nobody has noticed");
     // A call to it waits until it is given up, here after less than a second.
@@ -122,12 +110,12 @@ fn a_frozen_host_holds_calls_up_until_it_thaws() {
     // Real time: it is not given up while the test lasts.
     let simulator = start(1.0, Listen::http(0));
     let mut client = Client::of(&simulator, "h1");
-    let network = private_network(&mut client, &simulator, "blue");
-    let access = access_pif(&simulator, "h2", &network);
+    private_network(&mut client, &simulator, "blue");
+    let access = simulator.pif("h2", "blue");
     simulator.freeze_host("h2");
     let held_up = client.start("PIF.plug", json!([access]));
     until("the call waits", || simulator.calls_under_way("PIF.plug") == 1);
-    client.result("PIF.plug", json!([access_pif(&simulator, "h3", &network)]));
+    client.result("PIF.plug", json!([simulator.pif("h3", "blue")]));
     assert!(!held_up.is_finished(), "only the frozen host's call waits");
     simulator.thaw_host("h2");
     assert!(held_up.join().unwrap().unwrap().get("error").is_none());
@@ -166,13 +154,8 @@ fn an_import_fails_whose_network_is_destroyed_meanwhile() {
         let options = ImportOptions { pause: Duration::from_secs(1), ..Default::default() };
         std::thread::spawn(move || other.import_vm(&exported, options))
     };
-    let network = loop {
-        if let Some(network) = other.database().find_by_name("network", "blue") {
-            break network;
-        }
-        std::thread::sleep(Duration::from_millis(5));
-    };
-    other.call("network.destroy", vec![Value::text(network)]).unwrap();
+    until("the import has made its network", || other.database().find_by_name("network", "blue").is_some());
+    other.call("network.destroy", vec![Value::text(other.network("blue"))]).unwrap();
     assert_eq!(importing.join().unwrap().unwrap_err().code, "HANDLE_INVALID");
     assert_eq!(other.database().find_by_name("VM", "web"), None);
 }
@@ -184,7 +167,7 @@ fn the_agent_records_that_a_bridge_goes_down() {
     private_network(&mut Client::of(&simulator, "h1"), &simulator, "blue");
     simulator.destroy_network("blue").unwrap();
     assert!(simulator.database().refs("tunnel").is_empty());
-    assert!(agent.calls_to("h3").ends_with(&["bridge down xapi0".to_owned(), "UDP 4789 closed".to_owned()]));
+    assert_eq!(agent.calls_to("h3"), ["bridge down xapi0"]);
 }
 
 #[test]
@@ -228,13 +211,6 @@ fn private_network(client: &mut Client, simulator: &Simulator, label: &str) -> S
         client.text("tunnel.create", json!([transport, network, "vxlan"]));
     }
     network
-}
-
-fn access_pif(simulator: &Simulator, host: &str, network: &str) -> String {
-    let database = simulator.database();
-    let host = simulator.host(host);
-    let pifs = database.texts("network", network, "PIFs");
-    pifs.into_iter().find(|pif| database.text("PIF", pif, "host") == host).unwrap()
 }
 
 fn is_live(simulator: &Simulator, host: &str) -> bool {

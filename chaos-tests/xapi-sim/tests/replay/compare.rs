@@ -3,10 +3,10 @@
 use serde_json::Value as Json;
 
 use super::{
-    client::Answer,
     exceptions,
     names::{Kind, Names, kind},
 };
+use crate::support::Answer;
 
 /// The comparison of one answer.
 pub(super) struct Comparison<'a> {
@@ -27,7 +27,7 @@ impl<'a> Comparison<'a> {
 
     /// Whether the value of a field is not compared.
     fn is_excepted(&self, place: &str) -> bool {
-        exceptions::value(place).is_some() || (self.is_of_26 && exceptions::value_of_26(place).is_some())
+        exceptions::is_ignored(place) || (self.is_of_26 && exceptions::is_ignored_in_26(place))
     }
 
     /// Compares a line's answer with ours.
@@ -196,8 +196,7 @@ impl<'a> Comparison<'a> {
 
     fn values(&mut self, place: &str, theirs: &Json, ours: &Json) {
         match (theirs, ours) {
-            (Json::Object(_), Json::Object(_))
-                if self.is_of_26 && exceptions::value_of_26(place).is_some() => {}
+            (Json::Object(_), Json::Object(_)) if self.is_of_26 && exceptions::is_ignored_in_26(place) => {}
             (Json::Object(theirs), Json::Object(ours))
                 if theirs.keys().any(|key| kind(key) == Kind::Reference) =>
             {
@@ -351,7 +350,7 @@ impl<'a> Comparison<'a> {
             Kind::Reference | Kind::Uuid => {
                 (kind(ours) == kind(theirs) && self.names.learn(theirs, ours))
                     || theirs == ours
-                    || (self.is_of_26 && exceptions::value_of_26(place).is_some())
+                    || (self.is_of_26 && exceptions::is_ignored_in_26(place))
             }
             Kind::Mac => ours.len() == theirs.len() && ours.matches(':').count() == 5,
             Kind::Token => self.names.learn(theirs, ours),

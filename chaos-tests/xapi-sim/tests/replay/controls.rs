@@ -1,18 +1,12 @@
 //! What happened besides calls: changes of the database from outside, and which server was asked.
 
-use std::{
-    net::SocketAddr,
-    thread,
-    time::{Duration, Instant},
-};
+use std::net::SocketAddr;
 
-use asterism_xapi_sim::{Simulator, Value};
+use asterism_xapi_sim::{Simulator, Value, database::Row};
 use serde_json::Value as Json;
 
 use super::{names::Names, typed};
-
-/// How long tasks may take.
-const LIMIT: Duration = Duration::from_secs(20);
+use crate::support::until;
 
 /// Makes the change that a control line describes.
 pub(super) fn perform(simulator: &Simulator, names: &mut Names, control: &Json) {
@@ -23,10 +17,7 @@ pub(super) fn perform(simulator: &Simulator, names: &mut Names, control: &Json) 
             let reference = names.ours(text("ref")).unwrap().clone();
             simulator.edit(|database| {
                 for (field, value) in control["fields"].as_object().unwrap() {
-                    let value = Json::String(names.translate(value.as_str().unwrap_or_default()))
-                        .as_str()
-                        .filter(|_| value.is_string())
-                        .map_or_else(|| value.clone(), |text| Json::String(text.to_owned()));
+                    let value = value.as_str().map_or(value.clone(), |text| names.translate(text).into());
                     let value = typed(database.get(text("class"), &reference, field), &value);
                     database.set(text("class"), &reference, field, value);
                 }
@@ -119,16 +110,6 @@ pub(super) fn address(simulator: &Simulator, server: Option<&str>) -> SocketAddr
 
 /// Waits until no task of a call is pending: the recording's were finished when they were looked at.
 pub(super) fn wait_for_tasks(simulator: &Simulator) {
-    let deadline = Instant::now() + LIMIT;
-    let is_pending = || {
-        let database = simulator.database();
-        let is_pending = |row: &asterism_xapi_sim::database::Row| {
-            row.text("status") == "pending" && row.text("name_label").contains("Async.")
-        };
-        database.rows("task").any(|(_, row)| is_pending(row))
-    };
-    while is_pending() {
-        assert!(Instant::now() < deadline, "a task is pending for ever");
-        thread::sleep(Duration::from_millis(1));
-    }
+    let is_pending = |row: &Row| row.text("status") == "pending" && row.text("name_label").contains("Async.");
+    until("all tasks end", || !simulator.database().rows("task").any(|(_, row)| is_pending(row)));
 }

@@ -116,28 +116,24 @@ const VM_VALUES: &[&str] = &[
 /// Classes of `valid_ref_counts` that are not simulated.
 pub(super) const NOT_COUNTED: &[&str] = &["console", "vm_metrics", "vif_metrics"];
 
-/// Why an exchange is not compared.
-pub(super) fn whole(file: &str, number: u64) -> Option<&'static str> {
-    WHOLE.iter().find(|(name, line, _)| *name == file && *line == number).map(|(_, _, reason)| *reason)
+/// Whether an exchange is not compared.
+pub(super) fn is_skipped(file: &str, number: u64) -> bool {
+    WHOLE.iter().any(|(name, line, _)| *name == file && *line == number)
 }
 
-/// Why the values of a field are not compared; `place` is the class, perhaps an index, and the field.
-pub(super) fn value(place: &str) -> Option<&'static str> {
-    if place
-        .strip_prefix("vm.")
-        .is_some_and(|field| VM_VALUES.contains(&field.split('.').next().unwrap_or(field)))
-    {
-        return Some("the harness chose it");
-    }
-    VALUES
-        .iter()
-        .find(|(name, _)| place == *name || place.starts_with(&format!("{name}.")))
-        .map(|(_, reason)| *reason)
+/// Whether the values of a field are not compared; `place` is the class, perhaps an index, and the field.
+pub(super) fn is_ignored(place: &str) -> bool {
+    is_vm_field(place, VM_VALUES)
+        || VALUES.iter().any(|(name, _)| place == *name || place.starts_with(&format!("{name}.")))
 }
 
-/// Why the values of a field are not compared in recordings of 26.1.4.
-pub(super) fn value_of_26(place: &str) -> Option<&'static str> {
-    const OF_VMS: &[&str] = &[
+fn is_vm_field(place: &str, fields: &[&str]) -> bool {
+    place.strip_prefix("vm.").is_some_and(|field| fields.contains(&field.split('.').next().unwrap_or(field)))
+}
+
+/// Whether the values of a field are not compared in recordings of 26.1.4.
+pub(super) fn is_ignored_in_26(place: &str) -> bool {
+    const OF_THE_HYPERVISOR: &[&str] = &[
         "NVRAM",
         "VCPUs_params",
         "bios_strings",
@@ -166,16 +162,10 @@ pub(super) fn value_of_26(place: &str) -> Option<&'static str> {
         "VCPUs_max",
         "tags",
     ];
-    if place
-        .strip_prefix("vm.")
-        .is_some_and(|field| OF_VMS.contains(&field.split('.').next().unwrap_or(field)))
-    {
-        return Some("of the hypervisor");
-    }
     let is_it = |name: &str| {
         place == name || place.strip_prefix(name).is_some_and(|rest| rest.starts_with(['.', '[']))
     };
-    VALUES_OF_26.iter().find(|(name, _)| is_it(name)).map(|(_, reason)| *reason)
+    is_vm_field(place, OF_THE_HYPERVISOR) || VALUES_OF_26.iter().any(|(name, _)| is_it(name))
 }
 
 /// Objects that the recorded pool of 26.1.4 had and that are not simulated: of other classes, and

@@ -7,7 +7,6 @@
 //! fields, relations, and the set of events of each batch. Permitted differences are listed in
 //! [`exceptions`], each with its reason.
 
-mod client;
 mod compare;
 mod controls;
 mod exceptions;
@@ -21,6 +20,8 @@ use asterism_xapi_sim::{HostSpec, Listen, PoolSpec, RecordingAgent, Simulator, V
 use compare::Comparison;
 use names::Names;
 use serde_json::Value as Json;
+
+use crate::support;
 
 #[test]
 fn sessions_are_as_recorded() {
@@ -100,6 +101,15 @@ fn start(file: &str) -> Simulator {
     spec.version = Version::V23_4;
     // A slave that cannot reach its master blocks for 14 s.
     spec.time_factor = if file.starts_with("02") { 100.0 } else { 1.0 };
+    let simulator = start_on_loopback(spec);
+    exceptions::make_like_the_recorded_pool(&simulator);
+    if file.starts_with("02") {
+        simulator.set_master_hint("h3", "fd00::11");
+    }
+    simulator
+}
+
+fn start_on_loopback(spec: PoolSpec) -> Simulator {
     // The addresses of the records are not ours to listen on: 10.0.0.11 is 127.0.0.11 here.
     let listen = Listen::http(0).with_binder(|mut to| {
         if let std::net::IpAddr::V4(address) = to.ip() {
@@ -107,12 +117,7 @@ fn start(file: &str) -> Simulator {
         }
         std::net::TcpListener::bind(to)
     });
-    let simulator = Simulator::start(spec, Arc::new(RecordingAgent::default()), listen).unwrap();
-    exceptions::make_like_the_recorded_pool(&simulator);
-    if file.starts_with("02") {
-        simulator.set_master_hint("h3", "fd00::11");
-    }
-    simulator
+    Simulator::start(spec, Arc::new(RecordingAgent::default()), listen).unwrap()
 }
 
 impl Replay {
@@ -136,10 +141,9 @@ impl Replay {
         let request = request.as_str().map_or_else(|| request.to_string(), ToOwned::to_owned);
         let request = self.names.translate(&request);
         let address = controls::address(&self.simulator, line["server"].as_str());
-        let answer = client::post(address, line["path"].as_str().unwrap(), &request);
+        let answer = support::post(address, line["path"].as_str().unwrap(), &request);
         self.compared += 1;
-        if let Some(reason) = exceptions::whole(self.file, number) {
-            assert!(!reason.is_empty(), "an exception has a reason");
+        if exceptions::is_skipped(self.file, number) {
             return;
         }
         let mut comparison = Comparison::new(&mut self.names);
@@ -164,7 +168,7 @@ impl Replay {
             let body =
                 format!(r#"{{"jsonrpc":"2.0","method":{},"params":{params},"id":1}}"#, repeat["method"]);
             let answer: Json =
-                serde_json::from_str(&client::post(address, "/jsonrpc", &body).unwrap().body).unwrap();
+                serde_json::from_str(&support::post(address, "/jsonrpc", &body).unwrap().body).unwrap();
             self.repeated.push(answer["result"].as_str().unwrap_or_else(|| panic!("{answer}")).to_owned());
         }
     }

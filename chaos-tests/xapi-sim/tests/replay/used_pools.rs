@@ -5,7 +5,8 @@ use std::{fs, net::SocketAddr, path::Path, thread};
 use asterism_xapi_sim::{Simulator, Value};
 use serde_json::Value as Json;
 
-use super::{client, compare::Comparison, names::Names, version_26};
+use super::{compare::Comparison, names::Names, version_26};
+use crate::support;
 
 #[test]
 fn vlans() {
@@ -60,7 +61,8 @@ fn replay(name: &str, pifs: &[(u8, &str, &str)], pool: &Simulator) {
                 pool.edit(|database| database.collect_garbage());
                 let answers: Vec<_> = thread::scope(|scope| {
                     let requests = together.iter().map(|line| names.translate(&line["request"].to_string()));
-                    let calls = requests.map(|it| scope.spawn(move || client::post(master, "/jsonrpc", &it)));
+                    let calls =
+                        requests.map(|it| scope.spawn(move || support::post(master, "/jsonrpc", &it)));
                     Vec::from_iter(calls).into_iter().map(|call| call.join().unwrap()).collect()
                 });
                 learn(&mut names, pool, pifs, &lines);

@@ -10,25 +10,23 @@ use std::{
     fs,
     net::{IpAddr, SocketAddr},
     path::Path,
-    sync::Arc,
     time::{Duration, Instant},
 };
 
 use asterism_testkit::xapi_recording;
 use asterism_xapi_sim::{
-    Database, ExportedVm, HostSpec, ImportOptions, InterfaceSpec, Listen, PoolSpec, RecordingAgent,
-    Simulator, Value, Version,
+    Database, ExportedVm, HostSpec, ImportOptions, InterfaceSpec, PoolSpec, Simulator, Value, Version,
 };
 use expect_test::expect_file;
 use openssl::x509::X509;
 use serde_json::Value as Json;
 
 use super::{
-    client,
     compare::Comparison,
     controls, exceptions,
     names::{Kind, Names, kind},
 };
+use crate::support;
 
 /// After this time the recording counted a host as silent.
 const SILENT: Duration = Duration::from_secs(4);
@@ -100,7 +98,7 @@ fn replay(name: &str) {
     let mut replay = Replay { pool, other, names, written, starting: None, exported: None, imported: None };
     let (mut listed, mut compared, mut differing) = (String::new(), 0, 0);
     for line in xapi_recording::read(&text) {
-        let is_excepted = exceptions::whole(name, line["seq"].as_u64().unwrap()).is_some();
+        let is_excepted = exceptions::is_skipped(name, line["seq"].as_u64().unwrap());
         let differences = if is_excepted { Vec::new() } else { replay.line(&line) };
         compared += 1;
         if let Some(first) = differences.first() {
@@ -138,13 +136,7 @@ pub(super) fn start(name: &str, seed: u64, hosts: &[u8]) -> Simulator {
     (spec.version, spec.seed) = (Version::V26_1, seed);
     // The recorded pools marked a silent host as dead after 20 s.
     spec.time_factor = 30.0;
-    let listen = Listen::http(0).with_binder(|mut to| {
-        if let IpAddr::V4(address) = to.ip() {
-            to.set_ip([127, 0, 0, address.octets()[3]].into());
-        }
-        std::net::TcpListener::bind(to)
-    });
-    let simulator = Simulator::start(spec, Arc::new(RecordingAgent::default()), listen).unwrap();
+    let simulator = super::start_on_loopback(spec);
     simulator.edit(|database| {
         let settings = [
             ("ip_begin", "169.254.0.1"),
@@ -187,14 +179,14 @@ impl Replay {
         let limit = if line.get("no_answer").is_some() { SILENT } else { Duration::from_secs(60) };
         let address = self.address(line["server"].as_str());
         let path = line["path"].as_str().unwrap();
-        let mut answer = client::post_within(limit, address, path, &request);
+        let mut answer = support::post_within(limit, address, path, &request);
         // The recorded client asked again until it was so.
         if line["request"]["method"] == "host.get_all_records_where" {
             let wanted = line["response"]["result"].as_object().unwrap().len();
             self.pool.limit_enabling(wanted);
             let deadline = Instant::now() + SILENT;
             while count(&answer) != wanted && Instant::now() < deadline {
-                answer = client::post_within(limit, address, path, &request);
+                answer = support::post_within(limit, address, path, &request);
             }
         }
         let mut comparison = Comparison::of_26(&mut self.names);
@@ -317,7 +309,7 @@ impl Replay {
 }
 
 /// How many records an answer has.
-fn count(answer: &Option<client::Answer>) -> usize {
+fn count(answer: &Option<support::Answer>) -> usize {
     let answer = answer.as_ref().and_then(|answer| serde_json::from_str::<Json>(&answer.body).ok());
     answer.and_then(|answer| Some(answer["result"].as_object()?.len())).unwrap_or(0)
 }

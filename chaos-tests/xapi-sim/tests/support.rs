@@ -1,9 +1,10 @@
-//! A client as simple as can be: one connection for one request.
+//! A minimal HTTP client, and a wait.
 
 use std::{
-    io::{Read, Write},
+    io::{self, Read, Write},
     net::{SocketAddr, TcpStream},
-    time::Duration,
+    thread,
+    time::{Duration, Instant},
 };
 
 /// Longer than any call of the recordings blocks here.
@@ -16,7 +17,7 @@ pub(super) struct Answer {
     pub(super) body: String,
 }
 
-/// Posts a body; `None` if the connection ends without an answer.
+/// Posts a body on a new connection; `None` if the connection ends without an answer.
 pub(super) fn post(address: SocketAddr, path: &str, body: &str) -> Option<Answer> {
     post_within(LIMIT, address, path, body)
 }
@@ -25,18 +26,33 @@ pub(super) fn post(address: SocketAddr, path: &str, body: &str) -> Option<Answer
 pub(super) fn post_within(limit: Duration, address: SocketAddr, path: &str, body: &str) -> Option<Answer> {
     let mut stream = TcpStream::connect(address).ok()?;
     stream.set_read_timeout(Some(limit)).unwrap();
+    exchange(&mut stream, path, body).ok()
+}
+
+/// Posts a body, and reads the whole answer.
+pub(super) fn exchange(stream: &mut TcpStream, path: &str, body: &str) -> io::Result<Answer> {
     let length = body.len();
-    write!(stream, "POST {path} HTTP/1.1\r\nHost: pool\r\nContent-Length: {length}\r\n\r\n{body}").ok()?;
+    let request = format!("POST {path} HTTP/1.1\r\nHost: pool\r\nContent-Length: {length}\r\n\r\n{body}");
+    stream.write_all(request.as_bytes())?;
     let mut bytes = Vec::new();
     let mut chunk = [0; 4096];
     loop {
         if let Some(answer) = parse(&bytes) {
-            return Some(answer);
+            return Ok(answer);
         }
-        match stream.read(&mut chunk) {
-            Ok(0) | Err(_) => return None,
-            Ok(count) => bytes.extend_from_slice(&chunk[..count]),
+        match stream.read(&mut chunk)? {
+            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+            count => bytes.extend_from_slice(&chunk[..count]),
         }
+    }
+}
+
+/// Waits until something is so.
+pub(super) fn until(what: &str, mut is_so: impl FnMut() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(20);
+    while !is_so() {
+        assert!(Instant::now() < deadline, "never: {what}");
+        thread::sleep(Duration::from_millis(1));
     }
 }
 

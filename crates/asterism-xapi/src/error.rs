@@ -1,6 +1,6 @@
 //! Errors of sessions and calls, with messages for operators.
 
-use std::{collections::BTreeSet, fmt, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc};
 
 use asterism_model::{CertificateFingerprint, XapiAddress, XapiUuid, chain};
 
@@ -33,7 +33,7 @@ pub enum XapiError {
     /// The certificate is not the expected one: it was replaced, or the connection is intercepted.
     #[error(
         "{address} is not trusted: its certificate has fingerprint {found}, expected {}",
-        Alternatives(expected)
+        alternatives(expected)
     )]
     Fingerprint {
         address: XapiAddress,
@@ -73,7 +73,7 @@ pub enum XapiError {
     #[error(
         "the pool refuses user `{user}`{}: to avoid locking the account, it is tried again only after a \
          day, a pool check or a change of credentials",
-        Because(refusal.as_deref())
+        because(refusal.as_deref())
     )]
     GivenUp {
         user: String,
@@ -109,7 +109,7 @@ pub enum XapiError {
         #[source]
         source: Incomplete,
     },
-    #[error("none of the pool's addresses led to its master: {}", Attempts(attempts))]
+    #[error("none of the pool's addresses led to its master: {}", listed(attempts))]
     NoMaster { attempts: Vec<XapiError> },
 }
 
@@ -207,36 +207,25 @@ impl CallError {
 }
 
 fn from_http(address: XapiAddress, error: HttpError) -> XapiError {
-    match error {
-        HttpError::NotConnected(ConnectError::Tls { source, .. }) => match &*source {
+    let is_other_protocol = match &error {
+        HttpError::NotConnected(ConnectError::Tls { source, .. }) => match &**source {
             TlsError::Fingerprint { found, expected } => {
-                XapiError::Fingerprint { address, found: *found, expected: expected.clone() }
+                return XapiError::Fingerprint { address, found: *found, expected: expected.clone() };
             }
-            TlsError::Untrusted(_) | TlsError::NoCertificate => XapiError::Untrusted { address, source },
-            TlsError::Handshake(error) if is_lost(error) => XapiError::Unreachable {
-                source: HttpError::NotConnected(ConnectError::Tls { address: address.clone(), source }),
-                address,
-            },
-            // The server answered the TLS hello with another protocol.
-            TlsError::Handshake(_) | TlsError::Library(_) => XapiError::NotXapi {
-                source: NotXapi::Http(HttpError::NotConnected(ConnectError::Tls {
-                    address: address.clone(),
-                    source,
-                })),
-                address,
-            },
+            TlsError::Untrusted(_) | TlsError::NoCertificate => {
+                return XapiError::Untrusted { address, source: Arc::clone(source) };
+            }
+            TlsError::Handshake(error) => !is_lost(error),
+            TlsError::Library(_) => true,
         },
-        error @ (HttpError::Status { .. } | HttpError::TooLong { .. }) => {
-            XapiError::NotXapi { address, source: NotXapi::Http(error) }
-        }
-        HttpError::Broken { source, .. } if source.is_parse() => XapiError::NotXapi {
-            source: NotXapi::Http(HttpError::Broken { address: address.clone(), source }),
-            address,
-        },
-        error @ (HttpError::NotConnected(_)
-        | HttpError::NotSent { .. }
-        | HttpError::TimedOut { .. }
-        | HttpError::Broken { .. }) => XapiError::Unreachable { address, source: error },
+        HttpError::Status { .. } | HttpError::TooLong { .. } => true,
+        HttpError::Broken { source, .. } => source.is_parse(),
+        HttpError::NotConnected(_) | HttpError::NotSent { .. } | HttpError::TimedOut { .. } => false,
+    };
+    if is_other_protocol {
+        XapiError::NotXapi { address, source: NotXapi::Http(error) }
+    } else {
+        XapiError::Unreachable { address, source: error }
     }
 }
 
@@ -259,34 +248,20 @@ pub(crate) fn host_address(address: &XapiAddress, host: &str) -> Option<XapiAddr
     format!("{scheme}://{host}{port}").parse().ok()
 }
 
-struct Because<'a>(Option<&'a XapiError>);
-
-impl fmt::Display for Because<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.map_or(Ok(()), |error| write!(f, " ({})", chain(error)))
-    }
+fn because(refusal: Option<&XapiError>) -> String {
+    refusal.map(|error| format!(" ({})", chain(error))).unwrap_or_default()
 }
 
-struct Alternatives<'a>(&'a BTreeSet<CertificateFingerprint>);
-
-impl fmt::Display for Alternatives<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let texts: Vec<String> = self.0.iter().map(ToString::to_string).collect();
-        f.write_str(&texts.join(" or "))
-    }
+fn alternatives(fingerprints: &BTreeSet<CertificateFingerprint>) -> String {
+    fingerprints.iter().map(ToString::to_string).collect::<Vec<_>>().join(" or ")
 }
 
-struct Attempts<'a>(&'a [XapiError]);
-
-impl fmt::Display for Attempts<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let texts: Vec<String> = self.0.iter().take(SHOWN_ATTEMPTS).map(|attempt| chain(attempt)).collect();
-        f.write_str(&texts.join("; "))?;
-        match self.0.len().saturating_sub(SHOWN_ATTEMPTS) {
-            0 => Ok(()),
-            more => write!(f, "; and {more} more"),
-        }
+fn listed(attempts: &[XapiError]) -> String {
+    let mut texts: Vec<String> = attempts.iter().take(SHOWN_ATTEMPTS).map(|attempt| chain(attempt)).collect();
+    if attempts.len() > SHOWN_ATTEMPTS {
+        texts.push(format!("and {} more", attempts.len() - SHOWN_ATTEMPTS));
     }
+    texts.join("; ")
 }
 
 #[cfg(test)]

@@ -43,7 +43,7 @@ impl PluginTunnel {
 /// The pool is unreachable or refuses a call.
 pub async fn is_plugin_active(config: &XapiConfig, tunnel: &PluginTunnel) -> Result<bool, XapiError> {
     let session = find_master(config, None, &BTreeSet::new(), &mut Refusals::default()).await?;
-    let probe = Probe { session, config, tunnel };
+    let probe = Probe { session, tunnel };
     let found = probe.run().await;
     // Remove the marks even if the probe failed.
     probe.clean().await?;
@@ -52,7 +52,6 @@ pub async fn is_plugin_active(config: &XapiConfig, tunnel: &PluginTunnel) -> Res
 
 struct Probe<'a> {
     session: Session,
-    config: &'a XapiConfig,
     tunnel: &'a PluginTunnel,
 }
 
@@ -63,10 +62,9 @@ impl Probe<'_> {
         self.clean().await?;
         self.call("tunnel.add_to_status", tunnel, &[MARK, "true"]).await?;
         self.call("PIF.add_to_other_config", access_pif, &[MARK, "true"]).await?;
-        let deadline = Instant::now() + self.config.deadlines.plugin;
+        let deadline = Instant::now() + self.session.deadlines.plugin;
         loop {
-            let deadline_of_call = self.config.deadlines.call;
-            let record = self.session.record("tunnel.get_record", tunnel, deadline_of_call).await;
+            let record = self.session.record("tunnel.get_record", tunnel).await;
             let record = record.map_err(|error| self.session.explain("tunnel.get_record", error))?;
             // A tunnel that was removed meanwhile also counts as activity.
             let Some(record) = record else { return Ok(true) };
@@ -89,7 +87,7 @@ impl Probe<'_> {
     async fn call(&self, method: &'static str, object: &ObjectRef, more: &[&str]) -> Result<(), XapiError> {
         let params = std::iter::once(object.0.as_str()).chain(more.iter().copied());
         let params = params.map(|text| json!(text)).collect();
-        match self.session.call(method, params, self.config.deadlines.call).await {
+        match self.session.call(method, params, self.session.deadlines.call).await {
             Err(crate::CallError::Failed(failure)) if failure.is("HANDLE_INVALID") => Ok(()),
             other => other.map(drop).map_err(|error| self.session.explain(method, error)),
         }

@@ -32,7 +32,6 @@ const QUEUE: usize = 16;
 /// A handle on one pool.
 #[derive(Debug)]
 pub struct PoolSession {
-    pool: PoolId,
     commands: mpsc::Sender<Command>,
     state: watch::Receiver<PoolSessionState>,
     activity: watch::Receiver<Option<Instant>>,
@@ -104,11 +103,7 @@ impl PoolSession {
         let (activity_sender, activity) = watch::channel(None);
         let task = PoolTask::new(pool, config, command_queue, state_sender, activity_sender);
         let task = tokio::spawn(task.run()).abort_handle();
-        Ok(Self { pool, commands, state, activity, task })
-    }
-
-    pub fn pool(&self) -> PoolId {
-        self.pool
+        Ok(Self { commands, state, activity, task })
     }
 
     /// The latest state; pictures in between may be missed.

@@ -13,7 +13,7 @@ use std::{
 use asterism_model::XapiAddress;
 use tokio::{task::JoinSet, time::timeout};
 
-use crate::{config::XapiConfig, error::XapiError, http::HttpError, refusals::Refusals, session::Session};
+use crate::{config::XapiConfig, error::XapiError, refusals::Refusals, session::Session};
 
 /// An address and the result of logging in there.
 type Attempt = (XapiAddress, Result<Session, XapiError>);
@@ -37,17 +37,14 @@ pub(crate) async fn find_master(
     if let Some(first) = last_master.or(config.addresses.first()) {
         search.try_address(first.clone(), 0, refusals);
         let head_start = search.run(refusals);
-        if let Ok(Ok(session)) = timeout(config.deadlines.head_start, head_start).await {
+        if let Ok(Some(session)) = timeout(config.deadlines.head_start, head_start).await {
             return Ok(session);
         }
     }
     for address in [&config.addresses, &config.members, members].into_iter().flatten() {
         search.try_address(address.clone(), 0, refusals);
     }
-    match search.run(refusals).await {
-        Ok(session) => Ok(session),
-        Err(NoneLeft) => Err(search.failed()),
-    }
+    search.run(refusals).await.ok_or_else(|| search.failed())
 }
 
 struct Search {
@@ -57,9 +54,6 @@ struct Search {
     tried: BTreeMap<XapiAddress, usize>,
     errors: Vec<XapiError>,
 }
-
-/// All attempts have failed.
-struct NoneLeft;
 
 impl Search {
     fn try_address(&mut self, address: XapiAddress, hints: usize, refusals: &mut Refusals) {
@@ -74,28 +68,23 @@ impl Search {
         }
         let config = Arc::clone(&self.config);
         self.running.spawn(async move {
-            let deadline = config.deadlines.login;
-            let opened = timeout(deadline, Session::open(&config, &address)).await;
-            let session = opened.unwrap_or_else(|_| {
-                let source = HttpError::TimedOut { address: address.clone(), after: deadline };
-                Err(XapiError::Unreachable { address: address.clone(), source })
-            });
+            let session = Session::open(&config, &address).await;
             (address, session)
         });
     }
 
     /// Collects attempts until one succeeds. Cancel-safe. An attempt's panic continues in the caller.
-    async fn run(&mut self, refusals: &mut Refusals) -> Result<Session, NoneLeft> {
+    async fn run(&mut self, refusals: &mut Refusals) -> Option<Session> {
         while let Some(attempt) = self.running.join_next().await {
             match attempt {
-                Ok((_, Ok(session))) => return Ok(session),
+                Ok((_, Ok(session))) => return Some(session),
                 Ok((address, Err(error))) => self.handle_error(&address, error, refusals),
                 Err(failed) if failed.is_panic() => resume_unwind(failed.into_panic()),
                 // The runtime is shutting down.
                 Err(_) => {}
             }
         }
-        Err(NoneLeft)
+        None
     }
 
     fn handle_error(&mut self, address: &XapiAddress, error: XapiError, refusals: &mut Refusals) {
@@ -111,15 +100,11 @@ impl Search {
         self.errors.push(error);
     }
 
-    fn failed(&mut self) -> XapiError {
-        let mut errors = std::mem::take(&mut self.errors);
-        match errors.pop() {
-            None => XapiError::NoAddress,
-            Some(only) if errors.is_empty() => only,
-            Some(last) => {
-                errors.push(last);
-                XapiError::NoMaster { attempts: errors }
-            }
+    fn failed(mut self) -> XapiError {
+        match self.errors.len() {
+            0 => XapiError::NoAddress,
+            1 => self.errors.remove(0),
+            _ => XapiError::NoMaster { attempts: self.errors },
         }
     }
 }

@@ -91,8 +91,7 @@ impl<'a> Serving<'a> {
 
     /// Runs until the session ends, and returns the reason.
     pub(crate) async fn run(mut self, commands: &mut mpsc::Receiver<Command>) -> Result<XapiError, Dropped> {
-        let mut next_update =
-            Box::pin(Watch::new(Arc::clone(&self.session), self.config.deadlines).next_update());
+        let mut next_update = Box::pin(Watch::new(Arc::clone(&self.session)).next_update());
         loop {
             let ended = tokio::select! {
                 (watch, result) = &mut next_update => {
@@ -291,20 +290,15 @@ impl<'a> Serving<'a> {
         }
         let Some(vm) = self.guests.next(Instant::now()) else { return };
         self.is_looking_up_vm = true;
-        let (session, deadline) = (Arc::clone(&self.session), self.config.deadlines.call);
+        let session = Arc::clone(&self.session);
         self.work.spawn(async move {
-            let record = session.record("VM.get_record", &vm, deadline).await;
+            let record = session.record("VM.get_record", &vm).await;
             Finished::Vm(vm, record)
         });
     }
 
     fn caller(&self, records: Arc<Records>) -> Caller {
-        Caller {
-            session: Arc::clone(&self.session),
-            records,
-            authority: self.authority.clone(),
-            deadlines: self.config.deadlines,
-        }
+        Caller { session: Arc::clone(&self.session), records, authority: self.authority.clone() }
     }
 }
 

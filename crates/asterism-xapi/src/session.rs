@@ -21,12 +21,12 @@ use tokio::{
 };
 
 use crate::{
-    config::XapiConfig,
+    config::{Deadlines, XapiConfig},
     connection::Dialer,
     error::{CallError, XapiError},
-    http::{HttpClient, Repeat},
+    http::{HttpClient, HttpError, Repeat},
     jsonrpc::{self, Malformed},
-    records::{Fields, PoolRecord, Record},
+    records::{Class, Fields, PoolRecord, Record, Records},
     secret::Secret,
 };
 
@@ -38,7 +38,7 @@ pub(crate) struct Session {
     pool: XapiUuid,
     /// The master's response time for a small request.
     latency: Duration,
-    logout_deadline: Duration,
+    pub(crate) deadlines: Deadlines,
 }
 
 /// Requests to one host, with or without a session.
@@ -50,6 +50,14 @@ struct Client {
 impl Session {
     /// Logs in at `address`. Fails with a specific error if the host is not the master of the expected pool.
     pub(crate) async fn open(config: &XapiConfig, address: &XapiAddress) -> Result<Self, XapiError> {
+        let deadline = config.deadlines.login;
+        timeout(deadline, Self::log_in(config, address)).await.unwrap_or_else(|_| {
+            let source = HttpError::TimedOut { address: address.clone(), after: deadline };
+            Err(XapiError::Unreachable { address: address.clone(), source })
+        })
+    }
+
+    async fn log_in(config: &XapiConfig, address: &XapiAddress) -> Result<Self, XapiError> {
         let dialer = Dialer::new(address.clone(), &config.trust, config.deadlines.connect)
             .map_err(|error| XapiError::Trust(Arc::new(error)))?;
         let http = HttpClient::new(dialer, config.limits.answer, config.limits.idle_connections);
@@ -69,7 +77,7 @@ impl Session {
             user: config.user.clone(),
             pool: XapiUuid(0),
             latency: Duration::ZERO,
-            logout_deadline: config.deadlines.logout,
+            deadlines: config.deadlines,
         };
         let asked_at = Instant::now();
         session.pool = session.ask_pool(config).await?;
@@ -129,10 +137,10 @@ impl Session {
     }
 
     /// The session's own record.
-    pub(crate) async fn own_record(&self, deadline: Duration) -> Result<Value, XapiError> {
+    pub(crate) async fn own_record(&self) -> Result<Value, XapiError> {
         let method = "session.get_record";
         let params = vec![json!(self.reference.expose())];
-        self.call(method, params, deadline).await.map_err(|error| self.explain(method, error))
+        self.call(method, params, self.deadlines.call).await.map_err(|error| self.explain(method, error))
     }
 
     /// One object's record; `None` if the object is gone.
@@ -140,13 +148,20 @@ impl Session {
         &self,
         method: &'static str,
         object: &ObjectRef,
-        deadline: Duration,
     ) -> Result<Option<Value>, CallError> {
-        match self.call(method, vec![json!(object.0)], deadline).await {
+        match self.call(method, vec![json!(object.0)], self.deadlines.call).await {
             Ok(record) => Ok(Some(record)),
             Err(CallError::Failed(failure)) if failure.is("HANDLE_INVALID") => Ok(None),
             Err(error) => Err(error),
         }
+    }
+
+    /// Replaces all objects of a class in `records` with the current ones.
+    pub(crate) async fn read(&self, class: Class, records: &mut Records) -> Result<(), CallError> {
+        let method = class.all_records();
+        let all = self.call(method, vec![], self.deadlines.resync).await?;
+        let wrong = Malformed::Result { method, expected: "a map of records" };
+        records.replace(class, &all).ok_or(CallError::Malformed(wrong))
     }
 
     /// Converts a call's error to an error of this session.
@@ -160,7 +175,7 @@ impl Drop for Session {
         let Ok(runtime) = Handle::try_current() else { return };
         let client = Arc::clone(&self.client);
         let reference = json!(self.reference.expose());
-        let deadline = self.logout_deadline;
+        let deadline = self.deadlines.logout;
         runtime.spawn(async move {
             let params = [reference];
             let logout = client.call("session.logout", &params, Repeat::Harmless, deadline);

@@ -9,16 +9,13 @@ use asterism_model::{
     CertificateFingerprint, Name, ObservedPool, PoolInventory, PoolProtection, XapiAddress, XapiUuid,
 };
 use serde_json::Value;
-use tokio::time::timeout;
 
 use crate::{
     config::XapiConfig,
     error::{CallError, XapiError},
     failure::FailureKind,
     guests::Guests,
-    http::HttpError,
     inventory::{fingerprint, names},
-    jsonrpc::Malformed,
     observe::{Authorities, observe},
     plugin::{RULES_METHOD, count_plugin_networks},
     records::{CertificateKind, Class, Fields, Records, TransportPif},
@@ -123,7 +120,11 @@ pub async fn survey(config: &XapiConfig) -> Result<PoolSurvey, XapiError> {
     check_rights(&session, config).await?;
     let mut records = Records::default();
     for class in Class::ALL {
-        read(&session, config, class, &mut records).await?;
+        match session.read(class, &mut records).await {
+            // Treat a class that this version lacks as empty.
+            Err(CallError::Failed(failure)) if failure.kind() == FailureKind::Unknown => {}
+            other => other.map_err(|error| session.explain(class.all_records(), error))?,
+        }
     }
     let method = "pool.certificate_list";
     let names = session
@@ -136,12 +137,7 @@ pub async fn survey(config: &XapiConfig) -> Result<PoolSurvey, XapiError> {
 async fn first_contact(config: &XapiConfig) -> Result<Session, XapiError> {
     let mut first_error = None;
     for address in &config.addresses {
-        let deadline = config.deadlines.login;
-        let opened = timeout(deadline, Session::open(config, address)).await.unwrap_or_else(|_| {
-            let source = HttpError::TimedOut { address: address.clone(), after: deadline };
-            Err(XapiError::Unreachable { address: address.clone(), source })
-        });
-        match opened {
+        match Session::open(config, address).await {
             Ok(session) => return Ok(session),
             Err(error) => drop(first_error.get_or_insert(error)),
         }
@@ -150,7 +146,7 @@ async fn first_contact(config: &XapiConfig) -> Result<Session, XapiError> {
 }
 
 async fn check_rights(session: &Session, config: &XapiConfig) -> Result<(), XapiError> {
-    let record = session.own_record(config.deadlines.call).await?;
+    let record = session.own_record().await?;
     let fields = Fields::of(&record);
     let held: BTreeSet<String> = fields.texts("rbac_permissions").map(str::to_ascii_lowercase).collect();
     // The list is empty for root, and in versions that don't report permissions.
@@ -160,24 +156,6 @@ async fn check_rights(session: &Session, config: &XapiConfig) -> Result<(), Xapi
     let missing = RIGHTS.iter().filter(|names| !names.iter().any(|&name| held.contains(name)));
     let missing: Vec<String> = missing.map(|names| names[0].to_owned()).collect();
     if missing.is_empty() { Ok(()) } else { Err(XapiError::Rights { user: config.user.clone(), missing }) }
-}
-
-async fn read(
-    session: &Session,
-    config: &XapiConfig,
-    class: Class,
-    records: &mut Records,
-) -> Result<(), XapiError> {
-    let method = class.all_records();
-    let all = match session.call(method, vec![], config.deadlines.resync).await {
-        // Treat a class that this version lacks as empty.
-        Err(CallError::Failed(failure)) if failure.kind() == FailureKind::Unknown => return Ok(()),
-        other => other.map_err(|error| session.explain(method, error))?,
-    };
-    records.replace(class, &all).ok_or_else(|| {
-        let error = Malformed::Result { method, expected: "a map of records" };
-        session.explain(method, CallError::Malformed(error))
-    })
 }
 
 fn describe(session: &Session, records: &Records, certificates: &Value) -> PoolSurvey {

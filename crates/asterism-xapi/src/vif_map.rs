@@ -10,8 +10,7 @@ use crate::{
     config::XapiConfig,
     error::{CallError, XapiError},
     failure::FailureKind,
-    jsonrpc::Malformed,
-    records::{Class, Fields, NetworkRecord, Record, Records, VmRecord},
+    records::{Class, Fields, NetworkRecord, Record, Records, Table, VmRecord},
     refusals::Refusals,
     search::find_master,
     session::Session,
@@ -58,7 +57,7 @@ pub enum NoDestination {
 /// The VMs of a pool with this name or uuid, excluding templates and snapshots.
 pub async fn find_vms(config: &XapiConfig, vm: &str) -> Result<Vec<MigratingVm>, XapiError> {
     let pool = PoolReader::connect(config).await?;
-    let networks = pool.records(Class::Network).await?.networks;
+    let networks = pool.networks().await?;
     let mut found = Vec::new();
     for reference in pool.vms(vm).await? {
         let Some(record) = pool.record("VM.get_record", &reference).await? else { continue };
@@ -78,7 +77,7 @@ pub async fn find_vms(config: &XapiConfig, vm: &str) -> Result<Vec<MigratingVm>,
 
 /// All networks of a pool.
 pub async fn list_networks(config: &XapiConfig) -> Result<Vec<PoolNetwork>, XapiError> {
-    let networks = PoolReader::connect(config).await?.records(Class::Network).await?.networks;
+    let networks = PoolReader::connect(config).await?.networks().await?;
     Ok(networks.values().map(PoolNetwork::of).collect())
 }
 
@@ -105,15 +104,14 @@ impl PoolNetwork {
 }
 
 /// A short-lived session for reading a pool.
-struct PoolReader<'a> {
+struct PoolReader {
     session: Session,
-    config: &'a XapiConfig,
 }
 
-impl<'a> PoolReader<'a> {
-    async fn connect(config: &'a XapiConfig) -> Result<Self, XapiError> {
+impl PoolReader {
+    async fn connect(config: &XapiConfig) -> Result<Self, XapiError> {
         let session = find_master(config, None, &config.members, &mut Refusals::default()).await?;
-        Ok(Self { session, config })
+        Ok(Self { session })
     }
 
     async fn vms(&self, vm: &str) -> Result<Vec<ObjectRef>, XapiError> {
@@ -121,7 +119,7 @@ impl<'a> PoolReader<'a> {
             Ok(_) => ("VM.get_by_uuid", true),
             Err(_) => ("VM.get_by_name_label", false),
         };
-        let found = match self.session.call(method, vec![json!(vm)], self.config.deadlines.call).await {
+        let found = match self.session.call(method, vec![json!(vm)], self.session.deadlines.call).await {
             Err(CallError::Failed(failure)) if failure.kind() == FailureKind::Gone => return Ok(Vec::new()),
             other => other.map_err(|error| self.session.explain(method, error))?,
         };
@@ -133,7 +131,7 @@ impl<'a> PoolReader<'a> {
         &self,
         vm: &Value,
         snapshot: &str,
-        networks: &std::collections::BTreeMap<ObjectRef, NetworkRecord>,
+        networks: &Table<NetworkRecord>,
     ) -> Result<Vec<MigratingVif>, XapiError> {
         let mut vifs = Vec::new();
         for vif in Fields::of(vm).references("VIFs") {
@@ -153,19 +151,14 @@ impl<'a> PoolReader<'a> {
     }
 
     async fn record(&self, method: &'static str, object: &ObjectRef) -> Result<Option<Value>, XapiError> {
-        let record = self.session.record(method, object, self.config.deadlines.call).await;
-        record.map_err(|error| self.session.explain(method, error))
+        self.session.record(method, object).await.map_err(|error| self.session.explain(method, error))
     }
 
-    async fn records(&self, class: Class) -> Result<Records, XapiError> {
-        let method = class.all_records();
-        let explain = |error| self.session.explain(method, error);
-        let all = self.session.call(method, vec![], self.config.deadlines.resync).await.map_err(explain)?;
+    async fn networks(&self) -> Result<Table<NetworkRecord>, XapiError> {
         let mut records = Records::default();
-        records.replace(class, &all).ok_or_else(|| {
-            explain(CallError::Malformed(Malformed::Result { method, expected: "a map of records" }))
-        })?;
-        Ok(records)
+        let read = self.session.read(Class::Network, &mut records).await;
+        read.map_err(|error| self.session.explain(Class::Network.all_records(), error))?;
+        Ok(records.networks)
     }
 }
 

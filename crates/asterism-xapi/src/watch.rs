@@ -10,15 +10,13 @@ use std::{
     time::Duration,
 };
 
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::Instant;
 use tracing::debug;
 
 use crate::{
-    config::Deadlines,
     error::CallError,
     events::{Batch, Change},
-    jsonrpc::Malformed,
     records::{Class, Records},
     session::Session,
 };
@@ -30,7 +28,6 @@ const REREAD_INTERVAL: Duration = Duration::from_secs(10);
 /// The watch of one session.
 pub(crate) struct Watch {
     session: Arc<Session>,
-    deadlines: Deadlines,
     records: Arc<Records>,
     token: String,
     reread: BTreeMap<Class, Instant>,
@@ -45,10 +42,9 @@ pub(crate) struct WatchUpdate {
 }
 
 impl Watch {
-    pub(crate) fn new(session: Arc<Session>, deadlines: Deadlines) -> Self {
+    pub(crate) fn new(session: Arc<Session>) -> Self {
         Self {
             session,
-            deadlines,
             records: Arc::default(),
             // An empty token returns every existing object as an event.
             token: String::new(),
@@ -76,7 +72,7 @@ impl Watch {
             }
         }
         for class in stale {
-            self.read_all(class).await?;
+            self.session.read(class, Arc::make_mut(&mut self.records)).await?;
             changed.insert(class);
         }
         // Advance the token only after the whole batch is applied.
@@ -86,13 +82,13 @@ impl Watch {
 
     async fn batch(&self) -> Result<Batch, CallError> {
         let classes: Vec<&str> = Class::ALL.into_iter().map(Class::event_name).collect();
-        let timeout = self.deadlines.event;
+        let timeout = self.session.deadlines.event;
         let params = vec![json!(classes), json!(self.token), json!(timeout.as_secs_f64())];
         let deadline = if self.token.is_empty() {
-            self.deadlines.resync
+            self.session.deadlines.resync
         } else {
             // Allow twice the latency, since it varies on a slow master.
-            timeout + self.deadlines.event_overshoot + 2 * self.session.latency()
+            timeout + self.session.deadlines.event_overshoot + 2 * self.session.latency()
         };
         let answer = self.session.call("event.from", params, deadline).await?;
         Batch::read(answer).map_err(CallError::Malformed)
@@ -113,12 +109,5 @@ impl Watch {
             }
         }
         stale
-    }
-
-    async fn read_all(&mut self, class: Class) -> Result<(), CallError> {
-        let method = class.all_records();
-        let all: Value = self.session.call(method, vec![], self.deadlines.resync).await?;
-        let wrong = || CallError::Malformed(Malformed::Result { method, expected: "a map of records" });
-        Arc::make_mut(&mut self.records).replace(class, &all).ok_or_else(wrong)
     }
 }

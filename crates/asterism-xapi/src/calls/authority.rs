@@ -96,13 +96,12 @@ impl Caller {
 
     /// Reads the current certificate records; empty in versions without this class.
     async fn certificates(&self) -> Result<Records, CallError> {
-        let mut records = Records::default();
-        match self.call(Class::Certificate.all_records(), vec![]).await {
-            Ok(all) => drop(records.replace(Class::Certificate, &all)),
-            Err(CallError::Failed(failure)) if failure.kind() == FailureKind::Unknown => {}
-            Err(error) => return Err(error),
+        match self.current(Class::Certificate).await {
+            Err(CallError::Failed(failure)) if failure.kind() == FailureKind::Unknown => {
+                Ok(Records::default())
+            }
+            other => other,
         }
-        Ok(records)
     }
 
     /// Uninstalls the current CA and installs ours. This also removes a file without a record, which is not

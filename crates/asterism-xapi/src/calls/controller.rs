@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::{
     calls::{Caller, PoolCallError},
     error::CallError,
-    records::{Class, Records, SdnControllerRecord},
+    records::{Class, SdnControllerRecord},
 };
 
 impl Caller {
@@ -19,9 +19,7 @@ impl Caller {
             Ok(_) => Ok(()),
             // A controller was registered meanwhile, or this version uses the same code for another reason.
             Err(CallError::Failed(failure)) if failure.is("OPERATION_NOT_ALLOWED") => {
-                let all = self.call(Class::SdnController.all_records(), vec![]).await?;
-                let mut records = Records::default();
-                let _understood = records.replace(Class::SdnController, &all);
+                let records = self.current(Class::SdnController).await?;
                 match records.sdn_controllers.values().next() {
                     Some(existing) => require_pssl(existing),
                     None => Err(CallError::Failed(failure).into()),

@@ -17,11 +17,10 @@ use asterism_model::{CallOutcome, ObjectRef, PoolCall, chain};
 use serde_json::{Value, json};
 
 use crate::{
-    config::Deadlines,
     error::CallError,
     failure::{FailureKind, XapiFailure},
     jsonrpc::Malformed,
-    records::Records,
+    records::{Class, Records},
     session::Session,
 };
 
@@ -31,7 +30,6 @@ pub(crate) struct Caller {
     pub(crate) records: Arc<Records>,
     /// PEM of our CA.
     pub(crate) authority: Option<Arc<str>>,
-    pub(crate) deadlines: Deadlines,
 }
 
 /// Why a call failed.
@@ -76,7 +74,7 @@ impl Caller {
                 self.create_tunnel(network, transport, *protocol).await
             }
             PoolCall::DestroyTunnel { host: _, tunnel } => {
-                self.destroy("tunnel.destroy", tunnel, self.deadlines.plug).await
+                self.destroy("tunnel.destroy", tunnel, self.session.deadlines.plug).await
             }
             PoolCall::Plug { host: _, pif } => self.plug(pif).await,
             PoolCall::SetStatus { host: _, tunnel, status } => self.set_status(tunnel, status).await,
@@ -97,12 +95,19 @@ impl Caller {
 
     /// Calls a method that only reads or writes the pool's database.
     async fn call(&self, method: &'static str, params: Vec<Value>) -> Result<Value, CallError> {
-        self.session.call(method, params, self.deadlines.call).await
+        self.session.call(method, params, self.session.deadlines.call).await
     }
 
     /// Calls a method that runs on hosts, with the longer deadline.
     async fn call_on_hosts(&self, method: &'static str, params: Vec<Value>) -> Result<Value, CallError> {
-        self.session.call(method, params, self.deadlines.plug).await
+        self.session.call(method, params, self.session.deadlines.plug).await
+    }
+
+    /// Reads the current objects of a class. A malformed result counts as none.
+    async fn current(&self, class: Class) -> Result<Records, CallError> {
+        let mut records = Records::default();
+        records.replace(class, &self.call(class.all_records(), vec![]).await?);
+        Ok(records)
     }
 
     /// Makes every host write the pool's database to disk. An unreachable host does not stop the others.

@@ -45,9 +45,7 @@ impl Caller {
         match self.call("network.create", vec![record]).await {
             Ok(_) => Ok(()),
             Err(CallError::Failed(failure)) if failure.is("BRIDGE_NAME_EXISTS") => {
-                let all = self.call(Class::Network.all_records(), vec![]).await?;
-                let mut records = Records::default();
-                let _understood = records.replace(Class::Network, &all);
+                let records = self.current(Class::Network).await?;
                 match by_bridge(&records, bridge) {
                     Some(network) if has_key(network, &key) => Ok(()),
                     Some(network) => Err(PoolCallError::Precondition(format!(
@@ -122,7 +120,7 @@ impl Caller {
         &self,
         network: &ObjectRef,
     ) -> Result<Option<BTreeMap<String, String>>, PoolCallError> {
-        let record = self.session.record("network.get_record", network, self.deadlines.call).await?;
+        let record = self.session.record("network.get_record", network).await?;
         Ok(record.map(|record| Fields::of(&record).map("other_config")))
     }
 
@@ -144,7 +142,7 @@ impl Caller {
     /// record is read again first. The network is also kept while the import that created it may still add an
     /// interface.
     pub(super) async fn destroy_network(&self, network: &ObjectRef) -> Result<(), PoolCallError> {
-        let record = self.session.record("network.get_record", network, self.deadlines.call).await?;
+        let record = self.session.record("network.get_record", network).await?;
         let Some(record) = record else { return Ok(()) };
         let fields = Fields::of(&record);
         if !fields.references("VIFs").is_empty() {
@@ -159,13 +157,13 @@ impl Caller {
                 "the network is kept: the import that created it is still running".to_owned(),
             ));
         }
-        self.destroy("network.destroy", network, self.deadlines.call).await
+        self.destroy("network.destroy", network, self.session.deadlines.call).await
     }
 
     /// Whether an import is still creating objects. Copying its disks afterwards may take hours, and does not
     /// count.
     async fn is_importing(&self, task: &ObjectRef) -> Result<bool, PoolCallError> {
-        let record = self.session.record("task.get_record", task, self.deadlines.call).await?;
+        let record = self.session.record("task.get_record", task).await?;
         let Some(record) = record else { return Ok(false) };
         let fields = Fields::of(&record);
         let has_made_all =

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use asterism_model::{Encapsulation, ObjectRef};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::{
     calls::{Caller, PoolCallError, malformed_result},
     error::CallError,
-    failure::{FailureKind, XapiFailure},
+    failure::FailureKind,
     records::{Fields, PifRecord, Record},
 };
 
@@ -30,28 +30,10 @@ impl Caller {
                 ));
             }
         };
-        match self.tunnel_create(network, transport, protocol).await? {
-            Ok(_tunnel) => Ok(()),
-            Err(failure) if failure.is("NETWORK_ALREADY_CONNECTED") => {
-                let existing = failure.params.get(1).map(|pif| ObjectRef(pif.clone()));
-                let existing =
-                    existing.ok_or_else(|| malformed_result("tunnel.create", "the existing PIF"))?;
-                self.plug_if_detached(&existing).await
-            }
-            Err(failure) => Err(CallError::Failed(failure).into()),
-        }
-    }
-
-    /// Versions before XCP-ng 8.2 have no protocol parameter, and always use GRE.
-    async fn tunnel_create(
-        &self,
-        network: &ObjectRef,
-        transport: &ObjectRef,
-        protocol: &str,
-    ) -> Result<Result<Value, XapiFailure>, PoolCallError> {
         let method = "tunnel.create";
-        let mut params = vec![json!(transport.0), json!(network.0), json!(protocol)];
-        let mut done = self.call_on_hosts(method, params.clone()).await;
+        let params = [json!(transport.0), json!(network.0), json!(protocol)];
+        let mut done = self.call_on_hosts(method, params.to_vec()).await;
+        // Versions before XCP-ng 8.2 have no protocol parameter, and always use GRE.
         if let Err(CallError::Failed(failure)) = &done
             && failure.kind() == FailureKind::ParameterCount
         {
@@ -59,12 +41,15 @@ impl Caller {
                 let reason = format!("this version of XAPI has no {protocol} tunnels: expected gre");
                 return Err(PoolCallError::Precondition(reason));
             }
-            params.truncate(2);
-            done = self.call_on_hosts(method, params).await;
+            done = self.call_on_hosts(method, params[..2].to_vec()).await;
         }
         match done {
-            Ok(tunnel) => Ok(Ok(tunnel)),
-            Err(CallError::Failed(failure)) => Ok(Err(failure)),
+            Ok(_tunnel) => Ok(()),
+            Err(CallError::Failed(failure)) if failure.is("NETWORK_ALREADY_CONNECTED") => {
+                let existing = failure.params.get(1).map(|pif| ObjectRef(pif.clone()));
+                let existing = existing.ok_or_else(|| malformed_result(method, "the existing PIF"))?;
+                self.plug_if_detached(&existing).await
+            }
             Err(error) => Err(error.into()),
         }
     }
@@ -72,7 +57,7 @@ impl Caller {
     /// Plugs an access PIF unless it is attached: plugging makes the host reconfigure the transport's bridge.
     async fn plug_if_detached(&self, pif: &ObjectRef) -> Result<(), PoolCallError> {
         let method = "PIF.get_record";
-        if let Some(record) = self.session.record(method, pif, self.deadlines.call).await?
+        if let Some(record) = self.session.record(method, pif).await?
             && PifRecord::read(&Fields::of(&record)).is_attached
         {
             return Ok(());

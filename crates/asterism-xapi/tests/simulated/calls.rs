@@ -11,8 +11,8 @@ use asterism_xapi_sim::{Effect, Failure, Fault, PoolSpec, Simulator, Value, Vers
 
 use super::{
     support::{
-        TRANSPORT, config, connected, count, host_uuid, key, only_network, open, picture_where, spec, start,
-        until,
+        TRANSPORT, config, connect, connected, connected_pool, count, host_uuid, key, only_network, open,
+        picture_where, spec, start, until,
     },
     trust::identity,
 };
@@ -39,13 +39,21 @@ pub async fn with_network(
     simulator: &Simulator,
     config: &XapiConfig,
 ) -> (PoolSession, std::sync::Arc<PoolPicture>) {
-    let session = open(config);
-    connected(&session).await;
+    let session = connect(config).await;
     assert_eq!(session.call(create(1)).await, CallOutcome::Done);
     let picture =
         picture_where(&session, "the network", |picture| picture.observed.networks.len() == 1).await;
     assert_eq!(count(simulator, "network.create"), 1);
     (session, picture)
+}
+
+/// A configuration with a new CA to install.
+pub fn with_authority(simulator: &Simulator) -> XapiConfig {
+    XapiConfig { authority: Some(identity().certificate), ..config(simulator, &["h1"]) }
+}
+
+async fn authority_is(session: &PoolSession, state: ObservedAuthority) -> std::sync::Arc<PoolPicture> {
+    picture_where(session, &format!("{state:?}"), |it| it.observed.authority == state).await
 }
 
 pub fn reason(outcome: &CallOutcome) -> &str {
@@ -59,10 +67,7 @@ pub fn reason(outcome: &CallOutcome) -> &str {
 async fn calls_from_creation_to_deletion_are_idempotent() {
     for version in Version::ALL {
         let simulator = start(PoolSpec { version, ..spec(2) });
-        let authority = identity().certificate;
-        let config = XapiConfig { authority: Some(authority), ..config(&simulator, &["h1"]) };
-        let session = open(&config);
-        connected(&session).await;
+        let session = connect(&with_authority(&simulator)).await;
         let twice = async |call: PoolCall| {
             assert_eq!(session.call(call.clone()).await, CallOutcome::Done, "{version:?} {call:?}");
             assert_eq!(session.call(call.clone()).await, CallOutcome::Done, "{version:?} again {call:?}");
@@ -143,9 +148,7 @@ async fn a_network_is_not_destroyed_under_a_vm_that_no_picture_has_shown() {
 async fn two_controllers_that_create_at_once_make_one_network() {
     let simulator = start(spec(1));
     let config = config(&simulator, &["h1"]);
-    let (one, other) = (open(&config), open(&config));
-    connected(&one).await;
-    connected(&other).await;
+    let (one, other) = (connect(&config).await, connect(&config).await);
     let outcomes = tokio::join!(one.call(create(1)), other.call(create(1)));
     assert_eq!(outcomes, (CallOutcome::Done, CallOutcome::Done));
     let picture = picture_where(&one, "one", |picture| !picture.observed.networks.is_empty()).await;
@@ -158,8 +161,7 @@ async fn a_bridge_that_is_anothers_is_left_alone() {
     simulator.edit(|database| {
         database.create("network", [("bridge", Value::text("ast1")), ("name_label", Value::text("theirs"))])
     });
-    let session = open(&config(&simulator, &["h1"]));
-    connected(&session).await;
+    let session = connect(&config(&simulator, &["h1"])).await;
     let outcome = session.call(create(1)).await;
     assert!(matches!(outcome, CallOutcome::Refused(_)), "{outcome:?}");
     assert!(reason(&outcome).contains("bridge ast1 belongs to network `theirs`"), "{outcome:?}");
@@ -167,9 +169,7 @@ async fn a_bridge_that_is_anothers_is_left_alone() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_answer_that_is_lost_is_unknown_and_the_repetition_finds_it_done() {
-    let simulator = start(spec(1));
-    let session = open(&config(&simulator, &["h1"]));
-    connected(&session).await;
+    let (simulator, session) = connected_pool(1).await;
     simulator.inject(Fault::new(Effect::LoseAnswer).of_method("network.create").times(1));
     let outcome = session.call(create(1)).await;
     assert!(matches!(outcome, CallOutcome::Unknown(_)), "{outcome:?}");
@@ -226,13 +226,10 @@ async fn a_host_that_hangs_keeps_no_other_waiting() {
 #[tokio::test(flavor = "multi_thread")]
 async fn another_controllers_ca_is_left_alone() {
     let simulator = start(spec(1));
-    let (theirs, ours) = (identity().certificate, identity().certificate);
-    let install = |authority| open(&XapiConfig { authority: Some(authority), ..config(&simulator, &["h1"]) });
-    let session = install(theirs);
-    connected(&session).await;
+    let session = connect(&with_authority(&simulator)).await;
     assert_eq!(session.call(INSTALL).await, CallOutcome::Done);
-    let session = install(ours);
-    picture_where(&session, "theirs", |picture| picture.observed.authority == ObservedAuthority::Other).await;
+    let session = open(&with_authority(&simulator));
+    authority_is(&session, ObservedAuthority::Other).await;
     let outcome = session.call(INSTALL).await;
     assert!(
         reason(&outcome).contains(&format!("another CA is installed as {AUTHORITY_FILE}")),
@@ -245,26 +242,21 @@ async fn another_controllers_ca_is_left_alone() {
 async fn a_ca_is_replaced_on_all_hosts() {
     for version in [Version::V1_249, Version::V26_1] {
         let simulator = start(PoolSpec { version, ..spec(2) });
-        let (theirs, ours) = (identity().certificate, identity().certificate);
-        let former = fingerprint_of_pem(&theirs).unwrap();
-        let theirs = XapiConfig { authority: Some(theirs), ..config(&simulator, &["h1"]) };
-        let session = open(&theirs);
-        connected(&session).await;
+        let (theirs, ours) = (with_authority(&simulator), with_authority(&simulator));
+        let former = fingerprint_of_pem(theirs.authority.as_ref().unwrap()).unwrap();
+        let session = connect(&theirs).await;
         assert_eq!(session.call(INSTALL).await, CallOutcome::Done);
-        let ours = XapiConfig { authority: Some(ours), ..config(&simulator, &["h1"]) };
         let session = open(&ours);
         // Old versions report only names.
         let reports_fingerprint = version != Version::V1_249;
         let before =
             if reports_fingerprint { ObservedAuthority::Other } else { ObservedAuthority::Installed };
-        let picture = picture_where(&session, "the former one", |it| it.observed.authority == before).await;
+        let picture = authority_is(&session, before).await;
         assert_eq!(picture.observed.installed_authority, reports_fingerprint.then_some(former));
         assert_eq!(session.call(PoolCall::ReplaceAuthority).await, CallOutcome::Done);
         if reports_fingerprint {
             assert_eq!(session.call(PoolCall::ReplaceAuthority).await, CallOutcome::Done);
-            let installed =
-                |it: &asterism_xapi::PoolPicture| it.observed.authority == ObservedAuthority::Installed;
-            picture_where(&session, "ours", installed).await;
+            authority_is(&session, ObservedAuthority::Installed).await;
         }
         assert_eq!(count(&simulator, "pool.certificate_uninstall"), 1);
         for host in ["h1", "h2"] {
@@ -275,9 +267,7 @@ async fn a_ca_is_replaced_on_all_hosts() {
 
 /// Installs a CA, and then deletes its record.
 async fn leave_a_file_without_a_record(simulator: &Simulator) {
-    let theirs = XapiConfig { authority: Some(identity().certificate), ..config(simulator, &["h1"]) };
-    let session = open(&theirs);
-    connected(&session).await;
+    let session = connect(&with_authority(simulator)).await;
     assert_eq!(session.call(INSTALL).await, CallOutcome::Done);
     simulator.edit(|database| {
         let record = database.find("Certificate", "name", &Value::text(AUTHORITY_FILE)).unwrap();
@@ -291,16 +281,14 @@ async fn leave_a_file_without_a_record(simulator: &Simulator) {
 async fn a_ca_file_without_a_record_is_replaced_only_on_request() {
     let simulator = start(PoolSpec { version: Version::V26_1, ..spec(2) });
     leave_a_file_without_a_record(&simulator).await;
-    let session =
-        open(&XapiConfig { authority: Some(identity().certificate), ..config(&simulator, &["h1"]) });
-    picture_where(&session, "none", |picture| picture.observed.authority == ObservedAuthority::Absent).await;
+    let session = open(&with_authority(&simulator));
+    authority_is(&session, ObservedAuthority::Absent).await;
     let before = simulator.certificates("h1");
     assert!(reason(&session.call(INSTALL).await).contains("the CA of another SDN controller"));
     assert_eq!(simulator.certificates("h1"), before);
     let replace = PoolCall::InstallAuthority { replaces_file: true };
     assert_eq!(session.call(replace.clone()).await, CallOutcome::Done);
-    picture_where(&session, "ours", |picture| picture.observed.authority == ObservedAuthority::Installed)
-        .await;
+    authority_is(&session, ObservedAuthority::Installed).await;
     assert_eq!(count(&simulator, "pool.certificate_uninstall"), 1);
 
     // If XAPI can't remove the file, an administrator must.
@@ -308,9 +296,7 @@ async fn a_ca_file_without_a_record_is_replaced_only_on_request() {
     leave_a_file_without_a_record(&simulator).await;
     let refusal = Failure::new("INVALID_VALUE", ["certificate:name", AUTHORITY_FILE]);
     simulator.inject(Fault::new(Effect::Fail(refusal)).of_method("pool.certificate_uninstall"));
-    let session =
-        open(&XapiConfig { authority: Some(identity().certificate), ..config(&simulator, &["h1"]) });
-    connected(&session).await;
+    let session = connect(&with_authority(&simulator)).await;
     let outcome = session.call(replace).await;
     assert!(matches!(outcome, CallOutcome::Refused(_)), "{outcome:?}");
     assert!(reason(&outcome).contains("delete it on every host"), "{outcome:?}");
@@ -318,9 +304,7 @@ async fn a_ca_file_without_a_record_is_replaced_only_on_request() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_database_is_written_though_a_host_is_down() {
-    let simulator = start(spec(2));
-    let session = open(&config(&simulator, &["h1"]));
-    connected(&session).await;
+    let (simulator, session) = connected_pool(2).await;
     let offline = Failure::new("HOST_OFFLINE", ["OpaqueRef:h2"]);
     simulator.inject(Fault::new(Effect::Fail(offline)).of_method("pool.sync_database").times(1));
     for _ in 0..2 {
@@ -346,20 +330,17 @@ async fn a_list_of_cas_that_does_not_come_is_asked_for_again() {
     let simulator = start(spec(1));
     simulator.inject(Fault::new(Effect::Status(500)).of_method("pool.certificate_list").times(2));
     let session = open(&config(&simulator, &["h1"]));
-    picture_where(&session, "none", |picture| picture.observed.authority == ObservedAuthority::Absent).await;
+    authority_is(&session, ObservedAuthority::Absent).await;
 }
 
 /// Versions without CA records send no event when a CA is removed.
 #[tokio::test(flavor = "multi_thread")]
 async fn old_versions_are_polled_for_their_cas() {
     let simulator = start(PoolSpec { version: Version::V1_249, ..spec(1) });
-    let authority = Some(identity().certificate);
-    let config = XapiConfig { authority, ..config(&simulator, &["h1"]) };
-    let session = open(&config);
-    picture_where(&session, "none", |picture| picture.observed.authority == ObservedAuthority::Absent).await;
+    let session = open(&with_authority(&simulator));
+    authority_is(&session, ObservedAuthority::Absent).await;
     assert_eq!(session.call(INSTALL).await, CallOutcome::Done);
-    picture_where(&session, "ours", |picture| picture.observed.authority == ObservedAuthority::Installed)
-        .await;
+    authority_is(&session, ObservedAuthority::Installed).await;
     let lists = count(&simulator, "pool.certificate_list");
     until("asked again", || count(&simulator, "pool.certificate_list") > lists).await;
 }
@@ -373,8 +354,7 @@ async fn hosts_that_dial_another_controller_are_left_alone() {
             [("protocol", Value::text("ssl")), ("address", Value::text("10.9.9.9"))],
         )
     });
-    let session = open(&config(&simulator, &["h1"]));
-    connected(&session).await;
+    let session = connect(&config(&simulator, &["h1"])).await;
     let outcome = session.call(PoolCall::IntroduceController).await;
     assert!(reason(&outcome).contains("connect to the SDN controller 10.9.9.9"), "{outcome:?}");
     assert_eq!(count(&simulator, "SDN_controller.introduce"), 0);
@@ -402,9 +382,7 @@ async fn a_plug_after_a_reboot_attaches_again() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pif_that_is_gone_is_not_plugged() {
-    let simulator = start(spec(1));
-    let session = open(&config(&simulator, &["h1"]));
-    connected(&session).await;
+    let (simulator, session) = connected_pool(1).await;
     let pif = ObjectRef("OpaqueRef:gone".to_owned());
     let outcome = session.call(PoolCall::Plug { host: host_uuid(&simulator, "h1"), pif }).await;
     assert!(reason(&outcome).contains("HANDLE_INVALID"), "{outcome:?}");

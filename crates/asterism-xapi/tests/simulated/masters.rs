@@ -4,15 +4,9 @@ use asterism_model::{CallOutcome, PoolCall};
 use asterism_xapi::XapiError;
 
 use super::support::{
-    address, config, connected, connected_where, count, failed, key, open, picture_where, spec, start, uuid,
+    address, config, connect, connected, connected_pool, connected_where, count, failed, key, open,
+    picture_where, spec, start, uuid,
 };
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_slave_leads_to_its_master() {
-    let simulator = start(spec(3));
-    let session = open(&config(&simulator, &["h3"]));
-    assert_eq!(connected(&session).await.master, address(&simulator, "h1"));
-}
 
 /// Logins are expensive for hosts, and a new leader searches for the masters of all pools at once.
 #[tokio::test(flavor = "multi_thread")]
@@ -23,16 +17,14 @@ async fn one_address_is_enough_where_it_leads_to_the_master() {
         let mut config = config(&simulator, &[named]);
         config.members = all.addresses;
         config.deadlines.head_start = config.deadlines.login;
-        connected(&open(&config)).await;
+        assert_eq!(connected(&open(&config)).await.master, address(&simulator, "h1"));
         assert_eq!(count(&simulator, "session.login_with_password"), logins, "{named}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_planned_change_of_masters_is_followed() {
-    let simulator = start(spec(3));
-    let session = open(&config(&simulator, &["h1"]));
-    connected(&session).await;
+    let (simulator, session) = connected_pool(3).await;
     simulator.hand_over_mastership("h3");
     let new = address(&simulator, "h3");
     let pool = connected_where(&session, "moved", |pool| pool.master == new).await;
@@ -43,9 +35,7 @@ async fn a_planned_change_of_masters_is_followed() {
 /// The only configured host has crashed. The others were learned from the pool, and still name it as master.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_master_is_found_and_its_older_database_is_read() {
-    let simulator = start(spec(3));
-    let session = open(&config(&simulator, &["h1"]));
-    connected(&session).await;
+    let (simulator, session) = connected_pool(3).await;
     simulator.back_up();
     let call = PoolCall::CreateNetwork { key: key(1), label: "n".into(), bridge: "ast1".into(), mtu: 1450 };
     assert_eq!(session.call(call.clone()).await, CallOutcome::Done);
@@ -91,8 +81,7 @@ async fn slaves_that_point_at_each_other_are_given_up() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_silent_master_does_not_hide_the_new_one() {
     let simulator = start(spec(3));
-    let session = open(&config(&simulator, &["h1", "h2", "h3"]));
-    connected(&session).await;
+    let session = connect(&config(&simulator, &["h1", "h2", "h3"])).await;
     // Like a hung dom0, the host accepts connections but never responds.
     simulator.freeze_host("h1");
     simulator.seize_mastership("h2");

@@ -7,14 +7,13 @@ use asterism_xapi::{PoolSession, PoolSessionState, Secret, XapiError};
 use asterism_xapi_sim::{Effect, Failure, Fault, Simulator};
 
 use super::support::{
-    config, connected, connected_where, count, failed, key, open, picture_where, spec, start, until,
+    config, connect, connected, connected_pool, connected_where, count, failed, key, open, picture_where,
+    spec, start, until,
 };
 
 #[tokio::test(flavor = "multi_thread")]
 async fn dropping_the_handle_logs_out() {
-    let simulator = start(spec(1));
-    let session = open(&config(&simulator, &["h1"]));
-    connected(&session).await;
+    let (simulator, session) = connected_pool(1).await;
     assert_eq!(simulator.database().refs("session").len(), 1);
     drop(session);
     until("logged out", || simulator.database().refs("session").is_empty()).await;
@@ -34,9 +33,7 @@ async fn an_expired_session_is_renewed_in_the_middle_of_waiting() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn changes_between_sessions_are_seen() {
-    let simulator = start(spec(2));
-    let session = open(&config(&simulator, &["h1"]));
-    connected(&session).await;
+    let (simulator, session) = connected_pool(2).await;
     simulator.stop_toolstack("h1");
     failed(&session, |_| true).await;
     simulator.set_enabled("h2", false);
@@ -49,9 +46,7 @@ async fn changes_between_sessions_are_seen() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_connection_reset_while_waiting_is_survived() {
-    let simulator = start(spec(2));
-    let session = open(&config(&simulator, &["h1"]));
-    connected(&session).await;
+    let (simulator, session) = connected_pool(2).await;
     simulator.reset_connections("h1");
     simulator.set_enabled("h2", false);
     picture_where(&session, "h2 disabled", |picture| {
@@ -67,8 +62,7 @@ async fn errors_of_http_and_hangs_while_waiting_are_survived() {
         simulator.inject(Fault::new(effect.clone()).of_method("event.from").times(2));
         let mut config = config(&simulator, &["h1"]);
         config.deadlines.resync = Duration::from_secs(2);
-        let session = open(&config);
-        connected(&session).await;
+        let _session = connect(&config).await;
         assert!(count(&simulator, "session.login_with_password") >= 2, "{effect:?}");
     }
 }
@@ -77,8 +71,7 @@ async fn errors_of_http_and_hangs_while_waiting_are_survived() {
 async fn slow_answers_are_waited_for() {
     let simulator = start(spec(1));
     simulator.inject(Fault::new(Effect::Slow(Duration::from_millis(700))));
-    let session = open(&config(&simulator, &["h1"]));
-    connected(&session).await;
+    let session = connect(&config(&simulator, &["h1"])).await;
     let call = PoolCall::CreateNetwork { key: key(1), label: "n".into(), bridge: "ast1".into(), mtu: 1450 };
     assert_eq!(session.call(call).await, CallOutcome::Done);
     assert_eq!(count(&simulator, "session.login_with_password"), 1);
@@ -92,8 +85,7 @@ async fn a_master_that_is_always_slow_keeps_its_session() {
     config.deadlines.event = Duration::from_millis(200);
     config.deadlines.event_overshoot = Duration::from_millis(300);
     simulator.inject(Fault::new(Effect::Slow(Duration::from_millis(900))));
-    let session = open(&config);
-    connected(&session).await;
+    let _session = connect(&config).await;
     until("three questions", || count(&simulator, "event.from") >= 3).await;
     assert_eq!(count(&simulator, "session.login_with_password"), 1);
 }
@@ -180,9 +172,7 @@ async fn a_call_in_an_expired_session_is_refused_and_the_session_renewed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_idle_pool_costs_one_question_for_each_timeout() {
-    let simulator = start(spec(3));
-    let session = open(&config(&simulator, &["h1"]));
-    connected(&session).await;
+    let (simulator, _session) = connected_pool(3).await;
     until("three questions", || count(&simulator, "event.from") >= 3).await;
     let others =
         simulator.calls().into_iter().map(|call| call.method).filter(|method| method != "event.from");

@@ -69,6 +69,20 @@ pub fn open(config: &XapiConfig) -> PoolSession {
     PoolSession::open(PoolId(1), config.clone()).unwrap()
 }
 
+/// A session that has its first picture.
+pub async fn connect(config: &XapiConfig) -> PoolSession {
+    let session = open(config);
+    connected(&session).await;
+    session
+}
+
+/// A pool of so many hosts, and a session with its master.
+pub async fn connected_pool(hosts: u8) -> (Simulator, PoolSession) {
+    let simulator = start(spec(hosts));
+    let session = connect(&config(&simulator, &["h1"])).await;
+    (simulator, session)
+}
+
 /// Waits for a matching state. Panics with `name` on timeout.
 pub async fn state_where(
     session: &PoolSession,

@@ -8,7 +8,10 @@ use asterism_xapi_sim::{PoolSpec, Value, Version};
 
 use super::{
     calls::with_network,
-    support::{TRANSPORT, config, connected, count, host, host_uuid, open, picture_where, spec, start},
+    support::{
+        TRANSPORT, config, connected, connected_pool, count, host, host_uuid, open, picture_where, spec,
+        start,
+    },
 };
 
 fn of(picture: &PoolPicture, host: XapiUuid) -> Option<&HostInventory> {
@@ -17,9 +20,7 @@ fn of(picture: &PoolPicture, host: XapiUuid) -> Option<&HostInventory> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_host_is_followed_from_joining_to_leaving() {
-    let simulator = start(spec(2));
-    let session = open(&config(&simulator, &["h1"]));
-    connected(&session).await;
+    let (simulator, session) = connected_pool(2).await;
     simulator.join_host(&host(3)).unwrap();
     let h3 = host_uuid(&simulator, "h3");
     picture_where(&session, "joined, disabled", |picture| {
@@ -48,9 +49,7 @@ async fn a_host_is_followed_from_joining_to_leaving() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_deletions_are_found_by_the_counts() {
-    let simulator = start(spec(1));
-    let session = open(&config(&simulator, &["h1"]));
-    connected(&session).await;
+    let (simulator, session) = connected_pool(1).await;
     let made = simulator.edit(|database| {
         let row = |number: usize| [("bridge", Value::text(format!("br{number}")))];
         (0..600).map(|number| database.create("network", row(number))).collect::<Vec<_>>()

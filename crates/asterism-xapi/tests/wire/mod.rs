@@ -74,8 +74,12 @@ fn every_recorded_answer_is_decoded() {
 
 /// The last answer of each class in `03-records`, where the pool has everything.
 fn whole_pool() -> Records {
+    last_records(exchanges("03-records"))
+}
+
+fn last_records(exchanges: impl IntoIterator<Item = recording::Exchange>) -> Records {
     let mut records = Records::default();
-    for exchange in exchanges("03-records") {
+    for exchange in exchanges {
         let class = Class::ALL.into_iter().find(|class| class.all_records() == exchange.method());
         if let Some(class) = class {
             records.replace(class, &exchange.response["result"]).unwrap();
@@ -203,16 +207,10 @@ fn the_inventory_follows_recorded_events() {
 /// The records from the `get_all_records` calls of a 26.1.4 recording, up to the step `upto`. The pool and
 /// its hosts come from `18-life`, with which all of these recordings begin.
 fn pool_of_26(name: &str, upto: &str) -> Records {
-    let mut records = Records::default();
     let life = exchanges("26.1.4/18-life").into_iter();
     let shown = exchanges(name);
     let end = shown.iter().position(|exchange| exchange.step == upto).unwrap();
-    for exchange in life.chain(shown.into_iter().take(end + 1)) {
-        let class = Class::ALL.into_iter().find(|class| class.all_records() == exchange.method());
-        if let Some(class) = class {
-            records.replace(class, &exchange.response["result"]).unwrap();
-        }
-    }
+    let mut records = last_records(life.chain(shown.into_iter().take(end + 1)));
     let red = records.networks.values_mut().find(|network| network.label == "red").unwrap();
     red.other_config.insert("asterism-network".to_owned(), "0000000000000000000000000000002a/7".to_owned());
     records

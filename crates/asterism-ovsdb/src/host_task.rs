@@ -129,7 +129,7 @@ async fn connect(
     let monitor = Monitor::start(&session, schema, config.picture_deadline)
         .await
         .map_err(|source| SessionError::Monitor { source })?;
-    Ok(Link::new(session, notifications, monitor))
+    Ok(Link { session, notifications, taken: 0, monitor })
 }
 
 impl Command {

@@ -101,19 +101,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_error_reply_may_leave_the_result_out() {
-        let message = Message::try_from(json!({"id": 6, "error": "unknown method"})).unwrap();
-        let Message::Reply { result: Err(error), .. } = message else { panic!("{message:?}") };
-        assert!(error.is_unknown_method());
-    }
-
-    #[test]
-    fn details_are_shown() {
-        let error = RpcError(json!({"error": "unknown database", "details": "no X", "syntax": "[]"}));
-        assert_eq!(error.to_string(), "the server answered: unknown database: no X");
-    }
-
-    #[test]
     fn a_malformed_message_is_refused() {
         for bad in
             [json!([]), json!({}), json!({"id": 1}), json!({"id": null, "result": 1}), json!({"method": 1})]

@@ -25,21 +25,11 @@ use crate::{
 
 /// A session with an active monitor.
 pub(crate) struct Link {
-    session: RpcSession,
-    notifications: mpsc::Receiver<Notification>,
+    pub session: RpcSession,
+    pub notifications: mpsc::Receiver<Notification>,
     /// The number of processed notifications.
-    taken: u64,
-    monitor: Monitor,
-}
-
-impl Link {
-    pub(crate) fn new(
-        session: RpcSession,
-        notifications: mpsc::Receiver<Notification>,
-        monitor: Monitor,
-    ) -> Self {
-        Self { session, notifications, taken: 0, monitor }
-    }
+    pub taken: u64,
+    pub monitor: Monitor,
 }
 
 pub(crate) struct Serving<'a> {
@@ -235,7 +225,7 @@ impl<'a> Serving<'a> {
             Verdict::FenceMismatch => match self.prepare(&command) {
                 // Another controller wrote the fence between our read and our claim. Ours may still be
                 // greater.
-                Ok(transaction) if command.is_claim() => {
+                Ok(transaction) if matches!(command, Command::Claim { .. }) => {
                     self.send(command, transaction);
                     return Ok(());
                 }
@@ -286,13 +276,6 @@ impl Command {
     fn deadline(&self) -> Instant {
         match self {
             Self::Claim { deadline, .. } | Self::Transact { deadline, .. } => *deadline,
-        }
-    }
-
-    fn is_claim(&self) -> bool {
-        match self {
-            Self::Claim { .. } => true,
-            Self::Transact { .. } => false,
         }
     }
 

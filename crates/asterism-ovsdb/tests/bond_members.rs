@@ -8,8 +8,8 @@ use asterism_ovsdb::HostSession;
 use asterism_testkit::ovsdb_server::Server;
 
 use crate::fixture::{
-    add_bridge, addition, bridge, bridge_of, claimed, config, fence, no_diff, picture, port, shown, tunnel,
-    unchanged, uplink,
+    add_bridge, addition, bridge, bridge_of, claimed, config, edit, fence, no_diff, picture, port, shown,
+    tunnel, unchanged, uplink,
 };
 
 /// A server with network 7, an uplink port of each name with tunnels to these peers, and a session.
@@ -124,17 +124,7 @@ async fn a_bond_is_opened_and_closed_in_place_and_put_right() {
     assert_eq!(columns(), "balance-slb\npassive\n{lacp-fallback-ab=\"true\"}\n");
     assert_eq!(mode(), Some(BondMode::Open));
     // As a pool's hosts do at times. Without the key the bond would carry nothing.
-    server.vsctl(&[
-        "clear",
-        "port",
-        "au7",
-        "other_config",
-        "--",
-        "set",
-        "port",
-        "au7",
-        "other_config:hwaddr=x",
-    ]);
+    edit(&server, &["clear port au7 other_config -- set port au7 other_config:hwaddr=x"]);
     picture(&session, |seen| port_named(seen, "au7").1.mode == Some(BondMode::Other)).await;
     applied(&session, set(BondMode::Open)).await;
     assert_eq!(columns(), "balance-slb\npassive\n{hwaddr=x, lacp-fallback-ab=\"true\"}\n");

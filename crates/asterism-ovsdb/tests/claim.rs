@@ -7,7 +7,7 @@ use asterism_ovsdb::{ClaimError, FenceRefusal};
 use asterism_testkit::ovsdb_server::Server;
 use tokio::task::JoinSet;
 
-use crate::fixture::{add_bridge, bridge, claimed, config, fence, open, picture, shown};
+use crate::fixture::{add_bridge, bridge, claimed, claimed_server, config, fence, open, picture, shown};
 
 const ROOT: [&str; 2] = ["open_vswitch", "."];
 
@@ -25,8 +25,7 @@ async fn a_claim_is_shown_when_it_is_answered() {
 
 #[tokio::test]
 async fn what_is_held_is_not_written_again() {
-    let server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
+    let (_server, session) = claimed_server().await;
     let before = shown(&session).picture;
     assert_eq!(session.claim(fence(1, 0)).await.unwrap().shown_by, before);
     assert_eq!(shown(&session).picture, before);
@@ -34,8 +33,7 @@ async fn what_is_held_is_not_written_again() {
 
 #[tokio::test]
 async fn each_claim_that_must_not_be_is_refused_by_name() {
-    let server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
+    let (server, session) = claimed_server().await;
     let stored = fence(5, 5);
     session.claim(stored).await.unwrap();
     let before = server.dump();

@@ -1,23 +1,16 @@
 //! Both ways of monitoring keep the same copy, whatever happens to the rows.
 
-use std::time::Duration;
-
 use asterism_ovsdb::{
-    Limits, Liveness,
     message::Notification,
     monitor::{Dialect, Monitor},
     rpc::RpcSession,
-    schema::Schema,
 };
 use asterism_testkit::ovsdb_server::Server;
 use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use serde_json::{Value, json};
-use tokio::{
-    net::UnixStream,
-    sync::{mpsc, watch},
-};
+use tokio::sync::mpsc;
 
-const TIMEOUT: Duration = Duration::from_secs(20);
+use crate::fixture::{TIMEOUT, rpc_session};
 
 struct Watcher {
     session: RpcSession,
@@ -28,13 +21,7 @@ struct Watcher {
 
 impl Watcher {
     async fn start(server: &Server, dialect: Dialect) -> Self {
-        let path = String::from(server.unix_endpoint());
-        let stream = UnixStream::connect(path.strip_prefix("unix:").unwrap()).await.unwrap();
-        let liveness = Liveness { probe_interval: TIMEOUT, probe_deadline: TIMEOUT };
-        let (session, notifications) =
-            RpcSession::start(stream, "a server", liveness, Limits::default(), watch::channel(None).0);
-        let schema = session.call("get_schema", json!(["Open_vSwitch"]), TIMEOUT).await.unwrap();
-        let schema = Schema::from_json(&schema).unwrap();
+        let (session, notifications, schema) = rpc_session(server).await;
         let monitor = Monitor::start_with(&session, schema, dialect, TIMEOUT).await.unwrap();
         Self { session, notifications, taken: 0, monitor }
     }

@@ -10,7 +10,8 @@ use asterism_ovsdb::{TunnelSecret, TunnelSecrets};
 use asterism_testkit::ovsdb_server::Server;
 
 use crate::fixture::{
-    add_bridge, bridge, bridge_of, claimed, config, fence, no_diff, open, picture, rejected, shown, tunnel,
+    add_bridge, bridge, bridge_of, claimed_server, config, edit, fence, no_diff, open, picture, rejected,
+    shown, tunnel, uplink,
 };
 
 fn secrets(id: u64) -> TunnelSecrets {
@@ -19,8 +20,7 @@ fn secrets(id: u64) -> TunnelSecrets {
 
 #[tokio::test]
 async fn a_carriers_secret_is_written_and_shown_by_its_id_alone() {
-    let server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
+    let (server, session) = claimed_server().await;
     let network = carrier_network(Encapsulation::Vxlan, 0).0;
     let name = "at100000-2";
     let carrier = |id| Tunnel {
@@ -30,13 +30,7 @@ async fn a_carriers_secret_is_written_and_shown_by_its_id_alone() {
         bfd: None,
         ..tunnel(1, 2)
     };
-    let port = TargetPort {
-        name: name.into(),
-        role: PortRole::Carrier,
-        tunnels: vec![carrier(1)],
-        is_open: false,
-        has_patch: false,
-    };
+    let port = TargetPort { role: PortRole::Carrier, tunnels: vec![carrier(1)], ..uplink(1, name, &[]) };
     let mut target = bridge(network, &[]);
     target.ports.insert(name.into(), port);
 
@@ -80,8 +74,7 @@ async fn a_carriers_secret_is_written_and_shown_by_its_id_alone() {
 
 #[tokio::test]
 async fn tunnels_of_encrypted_networks_are_marked_for_the_guard() {
-    let server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
+    let (server, session) = claimed_server().await;
     let mut target = bridge(7, &[2]);
     for tunnel in target.ports.values_mut().flat_map(|port| &mut port.tunnels) {
         tunnel.protection = Protection::Marked;
@@ -95,11 +88,7 @@ async fn tunnels_of_encrypted_networks_are_marked_for_the_guard() {
 async fn a_host_is_certified_where_its_database_has_all_that_belongs_to_it() {
     let server = Server::start();
     let session = open(server.endpoint(), &config());
-    let set = |words: &str| {
-        let mut args = vec!["set", "open_vswitch", "."];
-        args.extend(words.split_whitespace());
-        server.vsctl(&args);
-    };
+    let set = |columns: &str| edit(&server, &[&format!("set open_vswitch . {columns}")]);
     let name = |text: &str| Some(text.parse().unwrap());
     set("external_ids:asterism-guard=1 external_ids:system-id=hv-a");
     picture(&session, |seen| seen.guard == Guard::Present).await;
@@ -116,8 +105,7 @@ async fn a_host_is_certified_where_its_database_has_all_that_belongs_to_it() {
 
 #[tokio::test]
 async fn a_host_says_whether_its_guard_is_in_force() {
-    let server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
+    let (server, session) = claimed_server().await;
     assert_eq!(shown(&session).guard, Guard::Absent);
     server.vsctl(&["set", "open_vswitch", ".", "external_ids:asterism-guard=1"]);
     picture(&session, |seen| seen.guard == Guard::Present).await;
@@ -137,28 +125,15 @@ async fn a_host_says_whether_its_guard_is_in_force() {
 
 #[tokio::test]
 async fn paths_that_others_encrypt_are_reported_without_their_secrets() {
-    let server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
-    server.vsctl(&[
-        "add-br",
-        "xapi1",
-        "--",
-        "add-port",
-        "xapi1",
-        "xapi1_port1",
-        "--",
-        "set",
-        "interface",
-        "xapi1_port1",
-        "type=gre",
-        "options:remote_ip=10.0.1.2",
-        &format!("options:{SECRET_OPTION}=hunter2"),
-        "--",
-        "set",
-        "bridge",
-        "xapi1",
-        "external_ids:xs-network-uuids=00000000-0000-0000-0000-000000000007",
-    ]);
+    let (server, session) = claimed_server().await;
+    let commands = [
+        "add-br xapi1 -- add-port xapi1 xapi1_port1",
+        &format!(
+            "set interface xapi1_port1 type=gre options:remote_ip=10.0.1.2 options:{SECRET_OPTION}=hunter2"
+        ),
+        "set bridge xapi1 external_ids:xs-network-uuids=00000000-0000-0000-0000-000000000007",
+    ];
+    edit(&server, &[&commands.join(" -- ")]);
     let seen = picture(&session, |seen| !seen.encrypted_by_others.is_empty()).await;
     let way = ("gre".to_owned(), "10.0.1.2".to_owned());
     assert_eq!(seen.encrypted_by_others, [(way, "xapi1_port1".to_owned())].into());

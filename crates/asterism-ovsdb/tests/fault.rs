@@ -12,8 +12,8 @@ use tokio::{
 
 use crate::{
     fixture::{
-        add_bridge, bridge, bridge_of, claimed, config, fence, impatient, last_error, no_diff, open, picture,
-        shown, until,
+        add_bridge, bridge, bridge_of, claimed, claimed_server, config, fence, impatient, last_error,
+        no_diff, open, picture, shown, until,
     },
     proxy::Proxy,
 };
@@ -81,8 +81,7 @@ async fn a_host_that_stays_frozen_loses_its_session_and_gets_it_back() {
 
 #[tokio::test]
 async fn requests_of_a_dead_session_have_an_unknown_outcome() {
-    let mut server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
+    let (mut server, session) = claimed_server().await;
     server.freeze();
     let transacting = session.transact(add_bridge(bridge(7, &[2])), fence(1, 1));
     let (done, ()) = tokio::join!(transacting, async { server.kill() });
@@ -100,14 +99,14 @@ async fn a_host_that_accepts_and_is_frozen_from_the_start_times_out_by_name() {
     let session = open(server.endpoint(), &config);
     let error = last_error(&session).await;
     assert!(error.contains("get_schema on OVSDB timed out after 200ms"), "{error}");
+    assert_eq!(session.last_heard(), None);
     server.thaw();
     picture(&session, |_| true).await;
 }
 
 #[tokio::test]
 async fn a_host_that_is_killed_and_restarted_is_seen_again() {
-    let mut server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
+    let (mut server, session) = claimed_server().await;
     session.transact(add_bridge(bridge(7, &[2])), fence(1, 1)).await;
     let before = shown(&session);
     server.kill();
@@ -125,8 +124,7 @@ async fn a_host_that_is_killed_and_restarted_is_seen_again() {
 
 #[tokio::test]
 async fn a_host_that_comes_back_empty_is_noticed_and_must_be_claimed_again() {
-    let mut server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
+    let (mut server, session) = claimed_server().await;
     session.transact(add_bridge(bridge(7, &[2])), fence(1, 1)).await;
     let before = shown(&session);
     server.kill();
@@ -147,16 +145,6 @@ async fn a_stream_of_single_bytes_is_as_good_as_any() {
     let done = session.transact(add_bridge(bridge(7, &[2, 3])), fence(1, 1)).await;
     assert_eq!(done.outcome, Outcome::Applied);
     assert_eq!(bridge_of(&shown(&session), 7).1.ports.len(), 2);
-}
-
-#[tokio::test]
-async fn a_server_that_accepts_and_never_answers_times_out_by_name() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let config = SessionConfig { picture_deadline: Duration::from_millis(100), ..config() };
-    let session = open(OvsdbEndpoint::Tcp(listener.local_addr().unwrap()), &config);
-    let error = last_error(&session).await;
-    assert!(error.contains("get_schema on OVSDB timed out after 100ms"), "{error}");
-    assert_eq!(session.last_heard(), None);
 }
 
 #[tokio::test]

@@ -8,11 +8,19 @@ use asterism_model::{
     TunnelKind, Vni, chain,
     target::{bridge_name, tunnel_name},
 };
-use asterism_ovsdb::{Backoff, HostSession, Liveness, SessionConfig, SessionState};
-use tokio::time::timeout;
+use asterism_ovsdb::{
+    Backoff, HostSession, Limits, Liveness, SessionConfig, SessionState, connection::Dialer,
+    message::Notification, rpc::RpcSession, schema::Schema,
+};
+use asterism_testkit::ovsdb_server::Server;
+use serde_json::json;
+use tokio::{
+    sync::{mpsc, watch},
+    time::timeout,
+};
 
 pub const HOST: HostId = HostId(1);
-const TIMEOUT: Duration = Duration::from_secs(20);
+pub const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Long timeouts and short reconnect pauses.
 pub fn config() -> SessionConfig {
@@ -84,6 +92,39 @@ pub async fn claimed(endpoint: OvsdbEndpoint, config: &SessionConfig) -> HostSes
     session
 }
 
+/// An empty server, and a session that has claimed it.
+pub async fn claimed_server() -> (Server, HostSession) {
+    let server = Server::start();
+    let session = claimed(server.endpoint(), &config()).await;
+    (server, session)
+}
+
+/// A server whose schema lacks these columns, each given with its table.
+pub fn server_without(columns: &[(&str, &str)]) -> Server {
+    Server::start_with_schema(|schema| {
+        for (table, column) in columns {
+            schema["tables"][table]["columns"].as_object_mut().unwrap().remove(*column).unwrap();
+        }
+    })
+}
+
+/// Runs `ovs-vsctl` with each of these command lines.
+pub fn edit(server: &Server, edits: &[&str]) {
+    for edit in edits {
+        server.vsctl(&edit.split(' ').collect::<Vec<_>>());
+    }
+}
+
+/// A JSON-RPC session without a host's task, and the server's schema.
+pub async fn rpc_session(server: &Server) -> (RpcSession, mpsc::Receiver<Notification>, Schema) {
+    let stream = Dialer::new(server.unix_endpoint(), None, TIMEOUT).unwrap().dial().await.unwrap();
+    let liveness = Liveness { probe_interval: TIMEOUT, probe_deadline: TIMEOUT };
+    let (session, notifications) =
+        RpcSession::start(stream, "a server", liveness, Limits::default(), watch::channel(None).0);
+    let schema = session.call("get_schema", json!(["Open_vSwitch"]), TIMEOUT).await.unwrap();
+    (session, notifications, Schema::from_json(&schema).unwrap())
+}
+
 pub fn tunnel(network: u32, peer: u32) -> Tunnel {
     Tunnel {
         name: tunnel_name(NetworkId(network), HostId(peer)),
@@ -99,14 +140,7 @@ pub fn tunnel(network: u32, peer: u32) -> Tunnel {
 }
 
 pub fn port(network: u32, peer: u32) -> TargetPort {
-    let tunnel = tunnel(network, peer);
-    TargetPort {
-        name: tunnel.name.clone(),
-        role: PortRole::Downlink,
-        tunnels: vec![tunnel],
-        is_open: false,
-        has_patch: false,
-    }
+    TargetPort { role: PortRole::Downlink, ..uplink(network, &tunnel(network, peer).name, &[peer]) }
 }
 
 /// An uplink port of that name, with tunnels to these peers.
@@ -135,6 +169,14 @@ pub fn rejected(outcome: &Outcome) -> &str {
         Outcome::Rejected(reason) => reason,
         Outcome::Applied | Outcome::Fenced | Outcome::Unknown(_) => panic!("{outcome:?}"),
     }
+}
+
+/// Sends a diff that must be rejected and change nothing. Returns the reason.
+pub async fn refusal(server: &Server, session: &HostSession, diff: HostDiff) -> String {
+    let before = server.dump();
+    let done = session.transact(diff, fence(1, 0)).await;
+    assert_eq!(server.dump(), before);
+    rejected(&done.outcome).to_owned()
 }
 
 pub fn no_diff() -> HostDiff {

@@ -5,7 +5,6 @@
 #![allow(clippy::unwrap_used)] // a test may panic
 
 mod bond_members;
-mod certificates;
 mod claim;
 mod dialect;
 mod encryption;

@@ -10,7 +10,7 @@ use asterism_ovsdb::{SessionState, WaitingFor};
 use asterism_testkit::ovsdb_server::Server;
 
 use crate::{
-    fixture::{bridge_of, config, open, picture, until},
+    fixture::{bridge_of, config, edit, open, picture, server_without, until},
     proxy::Proxy,
 };
 
@@ -28,12 +28,6 @@ const EDITS: &[&str] = &[
     "set open_vswitch . ovs_version=3.1.0 external_ids:asterism-fence=rubbish",
     "add-br xapi1 -- add-port xapi1 vif2.0",
 ];
-
-fn edit(server: &Server, edits: &[&str]) {
-    for edit in edits {
-        server.vsctl(&edit.split(' ').collect::<Vec<_>>());
-    }
-}
 
 fn uuid(server: &Server, table: &str, record: &str) -> RowUuid {
     server.vsctl(&["get", table, record, "_uuid"]).trim().parse().unwrap()
@@ -170,7 +164,7 @@ async fn edits_lead_to_the_same_picture_step_by_step() {
 #[tokio::test]
 async fn a_server_without_monitor_cond_since_is_observed_by_plain_monitor() {
     let server = Server::start();
-    let proxy = Proxy::rewriting(server.endpoint(), "monitor_cond_since", "monitor_gone_since").await;
+    let proxy = Proxy::with_plain_monitor(server.endpoint()).await;
     let session = open(proxy.endpoint(), &config());
     picture(&session, |_| true).await;
     edit(&server, EDITS);
@@ -285,9 +279,7 @@ async fn whether_a_switch_can_bond_is_read_from_its_version_and_schema() {
         assert_eq!(seen.can_bond, can_bond, "{version}");
     }
     for (column, can_bond) in [("bond_mode", false), ("bond_active_slave", true)] {
-        let server = Server::start_with_schema(|schema| {
-            schema["tables"]["Port"]["columns"].as_object_mut().unwrap().remove(column).unwrap();
-        });
+        let server = server_without(&[("Port", column)]);
         let session = open(server.endpoint(), &config());
         assert_eq!(picture(&session, |_| true).await.can_bond, can_bond, "{column}");
     }

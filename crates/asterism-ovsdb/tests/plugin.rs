@@ -6,7 +6,7 @@ use asterism_model::{
 };
 use asterism_testkit::ovsdb_server::Server;
 
-use crate::fixture::{bridge_of, claimed, config, fence, no_diff, picture, rejected, tunnel};
+use crate::fixture::{bridge_of, claimed_server, fence, no_diff, picture, rejected, tunnel};
 
 const UUID: XapiUuid = XapiUuid(0x5d84_0e30_6c9f_4b3a_8f9c_0a1b_2c3d_4e5f);
 const PLUGIN: XapiUuid = XapiUuid(0x7f5c_3b1e_0000_4000_8000_0000_0000_0001);
@@ -60,8 +60,7 @@ fn claim(bridge: RowUuid, (port, seen): (RowUuid, PluginPort)) -> HostDiff {
 
 #[tokio::test]
 async fn tunnels_of_the_plugins_become_ours_and_its_own_again() {
-    let server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
+    let (server, session) = claimed_server().await;
     plug(&server);
     let seen = picture(&session, |seen| {
         seen.pool_bridges.values().any(|it| it.ports.len() == 2 && it.ports.values().any(|it| it.is_marked))
@@ -112,8 +111,7 @@ async fn tunnels_of_the_plugins_become_ours_and_its_own_again() {
 
 #[tokio::test]
 async fn what_is_not_as_it_was_seen_is_not_taken() {
-    let server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
+    let (server, session) = claimed_server().await;
     plug(&server);
     let seen = picture(&session, |seen| seen.pool_bridges.values().any(|it| it.ports.len() == 2)).await;
     let (bridge, ports) = plugins(&seen);

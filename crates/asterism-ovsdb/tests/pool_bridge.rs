@@ -2,26 +2,23 @@
 //! ports are ours.
 
 use asterism_model::{BridgeOwner, BridgeRemoval, HostDiff, NetworkId, Outcome, PortRemoval};
+use asterism_ovsdb::HostSession;
 use asterism_testkit::ovsdb_server::Server;
 
-use crate::fixture::{addition, bridge_of, claimed, config, fence, no_diff, picture, port, rejected};
+use crate::fixture::{addition, bridge_of, claimed_server, fence, no_diff, picture, port, rejected};
 
-const PLUG: &[&str] = &[
-    "add-br",
-    "ast7",
-    "--",
-    "set",
-    "bridge",
-    "ast7",
-    "external_ids:xs-network-uuids=5d840e30-6c9f-4b3a-8f9c-0a1b2c3d4e5f",
-];
+/// A claimed server on which the pool has made the bridge of network 7.
+async fn plugged() -> (Server, HostSession) {
+    let (server, session) = claimed_server().await;
+    let ids = "external_ids:xs-network-uuids=5d840e30-6c9f-4b3a-8f9c-0a1b2c3d4e5f";
+    server.vsctl(&["add-br", "ast7", "--", "set", "bridge", "ast7", ids]);
+    (server, session)
+}
 
 #[tokio::test]
 async fn ports_are_put_into_a_bridge_that_the_pool_made_and_taken_off_again() {
-    let server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
+    let (server, session) = plugged().await;
     server.vsctl(&["add-br", "xapi0", "--", "set", "bridge", "xapi0", "external_ids:xs-network-uuids=x"]);
-    server.vsctl(PLUG);
     server.vsctl(&["add-port", "ast7", "vif1.0"]);
     let seen = picture(&session, |seen| seen.bridges.values().any(|bridge| bridge.foreign_ports == 1)).await;
     let (uuid, found) = bridge_of(&seen, 7);
@@ -46,9 +43,7 @@ async fn ports_are_put_into_a_bridge_that_the_pool_made_and_taken_off_again() {
 
 #[tokio::test]
 async fn what_is_the_pools_is_neither_removed_nor_given_to_another_network() {
-    let server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
-    server.vsctl(PLUG);
+    let (server, session) = plugged().await;
     let seen = picture(&session, |seen| !seen.bridges.is_empty()).await;
     let (uuid, _) = bridge_of(&seen, 7);
     let removal = BridgeRemoval { bridge: uuid, name: "ast7".into() };
@@ -66,9 +61,7 @@ async fn what_is_the_pools_is_neither_removed_nor_given_to_another_network() {
 /// XAPI sets the network's MTU on a VM's interface, but not on its emulated device.
 #[tokio::test]
 async fn the_mtu_of_a_vms_interface_is_reported_and_not_that_of_its_stand_in() {
-    let server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
-    server.vsctl(PLUG);
+    let (server, session) = plugged().await;
     for port in ["tap1.0", "vif1.0"] {
         server.vsctl(&["add-port", "ast7", port, "--", "set", "interface", port, "mtu=1500"]);
     }
@@ -81,9 +74,7 @@ async fn the_mtu_of_a_vms_interface_is_reported_and_not_that_of_its_stand_in() {
 /// Each kind of software writes down in its own way whose interface a port is.
 #[tokio::test]
 async fn the_vm_behind_a_port_is_known() {
-    let server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
-    server.vsctl(PLUG);
+    let (server, session) = plugged().await;
     for (port, ids) in [
         ("vif1.0", vec!["xs-vm-uuid=vm-x", "xs-vif-uuid=vif-x", "attached-mac=\"0A:00:00:00:00:01\""]),
         (

@@ -22,12 +22,9 @@ pub struct Proxy {
 #[derive(Clone)]
 enum Treatment {
     OneByteAtATime,
-    /// In what the client sends; both of one length.
-    Rewrite {
-        from: &'static str,
-        to: &'static str,
-        count: Arc<AtomicUsize>,
-    },
+    /// Renames `monitor_cond_since` in requests, and counts them.
+    Rename(Arc<AtomicUsize>),
+    Unchanged,
 }
 
 impl Proxy {
@@ -36,11 +33,10 @@ impl Proxy {
         Self::start(to, Treatment::OneByteAtATime, Arc::default()).await
     }
 
-    /// Replaces a word in what the client sends.
-    pub async fn rewriting(endpoint: OvsdbEndpoint, from: &'static str, to: &'static str) -> Self {
-        assert_eq!(from.len(), to.len());
+    /// Makes the server look like one without `monitor_cond_since`.
+    pub async fn with_plain_monitor(to: OvsdbEndpoint) -> Self {
         let count = Arc::<AtomicUsize>::default();
-        Self::start(endpoint, Treatment::Rewrite { from, to, count: count.clone() }, count).await
+        Self::start(to, Treatment::Rename(count.clone()), count).await
     }
 
     pub fn endpoint(&self) -> OvsdbEndpoint {
@@ -65,9 +61,7 @@ impl Proxy {
                 tokio::spawn(forward(from_client, to_server, treatment.clone()));
                 let back = match &treatment {
                     Treatment::OneByteAtATime => treatment.clone(),
-                    Treatment::Rewrite { .. } => {
-                        Treatment::Rewrite { from: "", to: "", count: Arc::default() }
-                    }
+                    Treatment::Rename(_) | Treatment::Unchanged => Treatment::Unchanged,
                 };
                 tokio::spawn(forward(from_server, to_client, back));
             }
@@ -87,10 +81,8 @@ async fn forward(mut from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Unp
     while let Ok(length @ 1..) = from.read(&mut buffer).await {
         let sent = match &treatment {
             Treatment::OneByteAtATime => send_bytewise(&mut to, &buffer[..length]).await,
-            Treatment::Rewrite { from, to: word, count } => {
-                let text = replace(&buffer[..length], from, word, count);
-                to.write_all(&text).await
-            }
+            Treatment::Rename(count) => to.write_all(&rename(&buffer[..length], count)).await,
+            Treatment::Unchanged => to.write_all(&buffer[..length]).await,
         };
         if sent.is_err() {
             return;
@@ -106,11 +98,8 @@ async fn send_bytewise(to: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> std:
     Ok(())
 }
 
-fn replace(bytes: &[u8], from: &str, to: &str, count: &AtomicUsize) -> Vec<u8> {
-    if from.is_empty() {
-        return bytes.to_vec();
-    }
+fn rename(bytes: &[u8], count: &AtomicUsize) -> Vec<u8> {
     let text = std::str::from_utf8(bytes).expect("requests are UTF-8 and short enough to come whole");
-    count.fetch_add(text.matches(from).count(), Ordering::Relaxed);
-    text.replace(from, to).into_bytes()
+    count.fetch_add(text.matches("monitor_cond_since").count(), Ordering::Relaxed);
+    text.replace("monitor_cond_since", "monitor_gone_since").into_bytes()
 }

@@ -3,11 +3,9 @@
 //! A host session is never that far behind for long, so these go one layer down, with a copy of the rows that
 //! is kept back on purpose.
 
-use std::time::Duration;
-
-use asterism_model::{BridgeRemoval, HostDiff, PortChange, PortRemoval, RowUuid, StoredFence};
+use asterism_model::{BridgeRemoval, HostDiff, RowUuid, StoredFence};
 use asterism_ovsdb::{
-    Limits, Liveness, TunnelSecrets,
+    TunnelSecrets,
     changes::transaction,
     fencing::{Claim, claim},
     monitor::Monitor,
@@ -18,14 +16,14 @@ use asterism_ovsdb::{
     transaction::{Transaction, Verdict},
 };
 use asterism_testkit::ovsdb_server::Server;
-use serde_json::json;
-use tokio::{net::UnixStream, sync::watch};
 
-use crate::fixture::{
-    add_bridge, addition, bridge, bridge_of, claimed, config, fence, no_diff, port, tunnel, unchanged,
+use crate::{
+    bond_members::{change, changes, member, port_named, removal},
+    fixture::{
+        TIMEOUT, add_bridge, addition, bridge, bridge_of, claimed, config, edit, fence, no_diff, port,
+        rpc_session, tunnel,
+    },
 };
-
-const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The rows of a server at one moment, and a session to act on them later.
 struct Look {
@@ -37,17 +35,9 @@ struct Look {
 
 impl Look {
     async fn at(server: &Server) -> Self {
-        let path = String::from(server.unix_endpoint());
-        let stream = UnixStream::connect(path.strip_prefix("unix:").unwrap()).await.unwrap();
-        let liveness = Liveness { probe_interval: TIMEOUT, probe_deadline: TIMEOUT };
-        let (session, _) =
-            RpcSession::start(stream, "a server", liveness, Limits::default(), watch::channel(None).0);
-        let schema = session.call("get_schema", json!(["Open_vSwitch"]), TIMEOUT).await.unwrap();
-        let schema = Schema::from_json(&schema).unwrap();
+        let (session, _, schema) = rpc_session(server).await;
         // The monitor gets its own session, which ends if its updates are not read.
-        let stream = UnixStream::connect(path.strip_prefix("unix:").unwrap()).await.unwrap();
-        let (monitored, _notifications) =
-            RpcSession::start(stream, "a server", liveness, Limits::default(), watch::channel(None).0);
+        let (monitored, _notifications, _) = rpc_session(server).await;
         let monitor = Monitor::start(&monitored, schema.clone(), TIMEOUT).await.unwrap();
         let replica = monitor.replica().clone();
         let (root, _) = replica.root().unwrap();
@@ -140,11 +130,7 @@ async fn a_port_plugged_in_at_the_last_moment_keeps_its_bridge() {
 async fn a_port_that_is_gone_already_is_named() {
     let server = server().await;
     let look = Look::at(&server).await;
-    let seen = look.picture();
-    let (uuid, found) = bridge_of(&seen, 7);
-    let (gone, _) = found.ports.iter().find(|(_, port)| port.name == "at7-2").unwrap();
-    let removal = PortRemoval { bridge: uuid, bridge_name: "ast7".into(), port: *gone, name: "at7-2".into() };
-    let made = look.make(&HostDiff { remove_ports: vec![removal], ..no_diff() });
+    let made = look.make(&HostDiff { remove_ports: vec![removal(&look.picture(), "at7-2")], ..no_diff() });
     server.vsctl(&["del-port", "at7-2"]);
     assert_eq!(
         look.fails(&server, &made).await,
@@ -154,38 +140,18 @@ async fn a_port_that_is_gone_already_is_named() {
 
 #[tokio::test]
 async fn a_port_that_changed_hands_or_members_is_left_alone() {
-    for (edit, reason) in [
+    for (line, reason) in [
         ("set port at7-2 external_ids:asterism-network=8", "that port at7-2 exists and carries network n7"),
         ("del-port at7-2", "that port at7-2 exists and carries network n7"),
         ("remove port at7-2 interfaces at7-4", "that port at7-2 holds interface at7-4"),
     ] {
         let server = server().await;
-        let at7_4 = [
-            "--id=@i",
-            "create",
-            "interface",
-            "name=at7-4",
-            "--",
-            "add",
-            "port",
-            "at7-2",
-            "interfaces",
-            "@i",
-        ];
-        server.vsctl(&at7_4);
+        edit(&server, &["--id=@i create interface name=at7-4 -- add port at7-2 interfaces @i"]);
         let look = Look::at(&server).await;
         let seen = look.picture();
-        let (port, found) =
-            bridge_of(&seen, 7).1.ports.iter().find(|(_, port)| port.name == "at7-2").unwrap();
-        let (lost, _) = found.interfaces.iter().find(|(_, found)| found.name == "at7-4").unwrap();
-        let change = PortChange {
-            add_tunnels: vec![tunnel(7, 5)],
-            remove_interfaces: vec![(*lost, "at7-4".into())],
-            ..unchanged(*port, "at7-2", 7)
-        };
-        let made = look.make(&HostDiff { change_ports: vec![change], ..no_diff() });
-        let edit = edit.replace("at7-4", &lost.to_string());
-        server.vsctl(&edit.split(' ').collect::<Vec<_>>());
+        let made = look.make(&changes([change(&seen, "at7-2", &[5], &[4])]));
+        let (lost, _) = member(port_named(&seen, "at7-2").1, 4);
+        edit(&server, &[&line.replace("at7-4", &lost.to_string())]);
         assert_eq!(
             look.fails(&server, &made).await,
             failed(&format!("the condition {reason} does not hold"))
@@ -197,11 +163,8 @@ async fn a_port_that_changed_hands_or_members_is_left_alone() {
 async fn an_interface_that_is_gone_is_not_changed() {
     let server = server().await;
     let look = Look::at(&server).await;
-    let seen = look.picture();
-    let (_, found) = bridge_of(&seen, 7);
-    let port = found.ports.values().find(|port| port.name == "at7-2").unwrap();
-    let (interface, _) = port.interfaces.first_key_value().unwrap();
-    let change = asterism_model::InterfaceChange { interface: *interface, tunnel: tunnel(7, 2) };
+    let (interface, _) = member(port_named(&look.picture(), "at7-2").1, 2);
+    let change = asterism_model::InterfaceChange { interface, tunnel: tunnel(7, 2) };
     let made = look.make(&HostDiff { change_interfaces: vec![change], ..no_diff() });
     server.vsctl(&["del-port", "at7-2"]);
     assert_eq!(

@@ -1,13 +1,12 @@
 //! Changes of a port's members that must not be: each is refused by name, and nothing changes.
 
 use asterism_model::{HostDiff, NetworkId, PortChange, RowUuid};
-use asterism_testkit::ovsdb_server::Server;
 
 use crate::{
     bond_members::{applied, change, changes, layout, member, port_named, server_with},
     fixture::{
-        add_bridge, addition, bridge, claimed, config, fence, no_diff, picture, port, rejected, shown,
-        unchanged, uplink,
+        add_bridge, addition, bridge, claimed, config, no_diff, picture, port, refusal, server_without,
+        shown, unchanged, uplink,
     },
 };
 
@@ -21,10 +20,8 @@ async fn the_same_change_twice_is_rejected_and_changes_nothing() {
         let (server, session) = server_with(&[("au7", &[2, 3])]).await;
         let diff = changes([change(&shown(&session), name, add, remove)]);
         applied(&session, diff.clone()).await;
-        let before = server.dump();
-        let done = session.transact(diff, fence(1, 0)).await;
-        assert!(rejected(&done.outcome).contains(reason), "{done:?}");
-        assert_eq!(server.dump(), before);
+        let why = refusal(&server, &session, diff).await;
+        assert!(why.contains(reason), "{why}");
     }
 }
 
@@ -37,19 +34,14 @@ async fn the_same_move_twice_is_rejected_and_changes_nothing() {
         ..changes([change(&seen, "au7", &[], &[3])])
     };
     applied(&session, moved.clone()).await;
-    let before = server.dump();
-    let done = session.transact(moved, fence(1, 0)).await;
-    assert_eq!(rejected(&done.outcome), "interface at7-3 is gone");
-    assert_eq!(server.dump(), before);
+    assert_eq!(refusal(&server, &session, moved).await, "interface at7-3 is gone");
 }
 
 #[tokio::test]
 async fn a_port_is_not_left_without_an_interface() {
     let (server, session) = server_with(&[("au7", &[2, 3])]).await;
-    let before = server.dump();
-    let done = session.transact(changes([change(&shown(&session), "au7", &[], &[2, 3])]), fence(1, 0)).await;
-    assert!(rejected(&done.outcome).contains("changing the interfaces of port au7 failed"), "{done:?}");
-    assert_eq!(server.dump(), before);
+    let why = refusal(&server, &session, changes([change(&shown(&session), "au7", &[], &[2, 3])])).await;
+    assert!(why.contains("changing the interfaces of port au7 failed"), "{why}");
 }
 
 #[tokio::test]
@@ -81,11 +73,8 @@ async fn what_is_not_a_member_is_not_taken_off() {
             "the condition that port au8 exists and carries network n7 does not hold",
         ),
     ];
-    let before = server.dump();
     for (change, reason) in cases {
-        let done = session.transact(changes([change]), fence(1, 0)).await;
-        assert_eq!(rejected(&done.outcome), reason);
-        assert_eq!(server.dump(), before);
+        assert_eq!(refusal(&server, &session, changes([change])).await, reason);
     }
 }
 
@@ -94,26 +83,20 @@ async fn a_name_that_a_foreign_interface_holds_is_not_taken() {
     let (server, session) = server_with(&[("au7", &[2])]).await;
     server.vsctl(&["add-port", "xenbr0", "at7-3"]);
     picture(&session, |seen| seen.foreign_names.contains("at7-3")).await;
-    let before = server.dump();
-    let done = session.transact(changes([change(&shown(&session), "au7", &[3], &[])]), fence(1, 0)).await;
-    assert!(rejected(&done.outcome).contains("at7-3"), "{done:?}");
-    assert_eq!(server.dump(), before);
+    let why = refusal(&server, &session, changes([change(&shown(&session), "au7", &[3], &[])])).await;
+    assert!(why.contains("at7-3"), "{why}");
 }
 
 /// As on a switch that has no bonds of the kind.
 #[tokio::test]
 async fn a_schema_without_bonds_is_served_with_single_uplinks_alone() {
-    let server = Server::start_with_schema(|schema| {
-        for (table, column) in [
-            ("Port", "bond_mode"),
-            ("Port", "bond_active_slave"),
-            ("Port", "protected"),
-            ("Interface", "mac_in_use"),
-            ("Interface", "mtu_request"),
-        ] {
-            schema["tables"][table]["columns"].as_object_mut().unwrap().remove(column).unwrap();
-        }
-    });
+    let server = server_without(&[
+        ("Port", "bond_mode"),
+        ("Port", "bond_active_slave"),
+        ("Port", "protected"),
+        ("Interface", "mac_in_use"),
+        ("Interface", "mtu_request"),
+    ]);
     let session = claimed(server.endpoint(), &config()).await;
     assert!(!shown(&session).can_bond);
     applied(&session, add_bridge(bridge(7, &[2]))).await;
@@ -125,7 +108,6 @@ async fn a_schema_without_bonds_is_served_with_single_uplinks_alone() {
         (vec!["at7-2: at7-3".into()], None)
     );
 
-    let before = server.dump();
     let mut bond = uplink(7, "au7", &[4, 5]);
     let turned = PortChange { is_protected: Some(true), ..change(&seen, "at7-2", &[], &[]) };
     for (diff, column) in [
@@ -133,10 +115,9 @@ async fn a_schema_without_bonds_is_served_with_single_uplinks_alone() {
         (changes([change(&seen, "at7-2", &[4], &[])]), "bond_mode"),
         (changes([turned]), "protected"),
     ] {
-        let done = session.transact(diff, fence(1, 0)).await;
+        let why = refusal(&server, &session, diff).await;
         let reason = format!("the server's schema has no column {column} in table Port");
-        assert_eq!(rejected(&done.outcome), reason);
-        assert_eq!(server.dump(), before);
+        assert_eq!(why, reason);
     }
     bond.tunnels.truncate(1);
     applied(&session, HostDiff { add_ports: vec![addition(&seen, 7, bond)], ..no_diff() }).await;

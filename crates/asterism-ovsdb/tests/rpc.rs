@@ -11,7 +11,7 @@ use asterism_ovsdb::{
 };
 use serde_json::{Value, json};
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex},
+    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, duplex},
     sync::{mpsc, watch},
     time::{sleep, timeout},
 };
@@ -21,13 +21,29 @@ const LIVENESS: Liveness =
     Liveness { probe_interval: Duration::from_secs(5), probe_deadline: Duration::from_secs(3) };
 
 /// The server's end.
-struct Peer {
-    stream: DuplexStream,
+pub struct Peer<S> {
+    stream: S,
     codec: Codec,
 }
 
-impl Peer {
-    async fn say(&mut self, message: Value) {
+impl<S: AsyncRead + AsyncWrite + Unpin> Peer<S> {
+    pub fn new(stream: S) -> Self {
+        Self { stream, codec: Codec::new(Limits::default()) }
+    }
+
+    /// Waits for the request, and gives its id.
+    pub async fn request(&mut self, method: &str) -> Value {
+        let request = self.receive().await;
+        assert_eq!(request["method"], method);
+        request["id"].clone()
+    }
+
+    pub async fn answer(&mut self, method: &str, result: Value) {
+        let id = self.request(method).await;
+        self.say(json!({"id": id, "result": result, "error": null})).await;
+    }
+
+    pub async fn say(&mut self, message: Value) {
         self.stream.write_all(message.to_string().as_bytes()).await.unwrap();
     }
 
@@ -44,11 +60,11 @@ impl Peer {
     }
 }
 
-fn start(window: usize) -> (RpcSession, mpsc::Receiver<Notification>, Peer) {
+fn start(window: usize) -> (RpcSession, mpsc::Receiver<Notification>, Peer<DuplexStream>) {
     let (ours, theirs) = duplex(window);
     let (session, notifications) =
         RpcSession::start(ours, "host h1", LIVENESS, Limits::default(), watch::channel(None).0);
-    (session, notifications, Peer { stream: theirs, codec: Codec::new(Limits::default()) })
+    (session, notifications, Peer::new(theirs))
 }
 
 #[tokio::test(start_paused = true)]
@@ -92,12 +108,8 @@ async fn a_late_reply_does_no_harm() {
     let error = session.call("transact", json!([]), Duration::from_secs(1)).await.unwrap_err();
     assert!(matches!(error, CallError::TimedOut { .. }));
     assert_eq!(error.to_string(), "transact on host h1 timed out after 1s");
-    let late = peer.receive().await;
-    peer.say(json!({"id": late["id"], "result": 1, "error": null})).await;
-    let (answer, ()) = tokio::join!(session.call("a", json!([]), MINUTE), async {
-        let id = peer.receive().await["id"].clone();
-        peer.say(json!({"id": id, "result": 2, "error": null})).await;
-    });
+    peer.answer("transact", json!(1)).await;
+    let (answer, ()) = tokio::join!(session.call("a", json!([]), MINUTE), peer.answer("a", json!(2)));
     assert_eq!(answer.unwrap(), json!(2));
 }
 
@@ -137,17 +149,9 @@ async fn a_slow_consumer_slows_the_server_and_loses_nothing() {
         assert_eq!(notifications.recv().await.unwrap().params, json!([number]));
     }
     let mut peer = flooding.await.unwrap();
-    let (reply, ()) = tokio::join!(
-        async {
-            let mut pending = session.send("a", json!([])).unwrap();
-            pending.wait().await.unwrap()
-        },
-        async {
-            let id = peer.receive().await["id"].clone();
-            peer.say(json!({"id": id, "result": null, "error": null})).await;
-        }
-    );
-    assert_eq!(reply.after, COUNT);
+    let mut pending = session.send("a", json!([])).unwrap();
+    peer.answer("a", Value::Null).await;
+    assert_eq!(pending.wait().await.unwrap().after, COUNT);
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,17 +3,15 @@
 use std::time::Duration;
 
 use asterism_model::{Fence, Outcome, OvsdbEndpoint, StoredFence};
-use asterism_ovsdb::{
-    ClaimError, FenceRefusal, HostSession, Limits, SessionConfig, SessionState, codec::Codec,
-};
+use asterism_ovsdb::{ClaimError, FenceRefusal, HostSession, SessionConfig, SessionState};
 use asterism_testkit::ovsdb_server::schema;
 use serde_json::{Value, json};
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::{TcpListener, TcpStream},
-};
+use tokio::net::{TcpListener, TcpStream};
 
-use crate::fixture::{config, fence, last_error, no_diff, open, picture, shown, until};
+use crate::{
+    fixture::{config, fence, last_error, no_diff, open, picture, shown, until},
+    rpc::Peer,
+};
 
 const ROOT: &str = "00000000-0000-0000-0000-000000000001";
 const OTHER: &str = "00000000-0000-0000-0000-000000000002";
@@ -22,10 +20,7 @@ struct Script {
     listener: TcpListener,
 }
 
-struct Connection {
-    stream: TcpStream,
-    codec: Codec,
-}
+type Connection = Peer<TcpStream>;
 
 impl Script {
     /// A server, and a session that shows its first picture: a root row claimed for epoch 1.
@@ -39,7 +34,7 @@ impl Script {
 
     async fn accept(&self) -> Connection {
         let (stream, _) = self.listener.accept().await.unwrap();
-        let mut connection = Connection { stream, codec: Codec::new(Limits::default()) };
+        let mut connection = Peer::new(stream);
         let schema: Value = serde_json::from_str(&schema()).unwrap();
         connection.answer("get_schema", schema).await;
         let ids = json!(["map", [["asterism-fence", fence(1, 0).to_string()]]]);
@@ -50,25 +45,6 @@ impl Script {
 }
 
 impl Connection {
-    async fn answer(&mut self, method: &str, result: Value) {
-        let id = self.request(method).await;
-        self.say(json!({"id": id, "result": result, "error": null})).await;
-    }
-
-    /// Waits for the request, and gives its id.
-    async fn request(&mut self, method: &str) -> Value {
-        let mut buffer = [0; 4096];
-        loop {
-            if let Some(message) = self.codec.next_message().unwrap() {
-                assert_eq!(message["method"], method);
-                return message["id"].clone();
-            }
-            let length = self.stream.read(&mut buffer).await.unwrap();
-            assert!(length > 0, "the session closed");
-            self.codec.feed(&buffer[..length]);
-        }
-    }
-
     async fn set_version(&mut self, version: &str) {
         self.update(json!({"Open_vSwitch": {ROOT: {"modify": {"ovs_version": version}}}})).await;
     }
@@ -88,10 +64,6 @@ impl Connection {
 
     async fn update(&mut self, updates: Value) {
         self.say(json!({"id": null, "method": "update3", "params": ["asterism", OTHER, updates]})).await;
-    }
-
-    async fn say(&mut self, message: Value) {
-        self.stream.write_all(message.to_string().as_bytes()).await.unwrap();
     }
 }
 

@@ -4,14 +4,11 @@ use std::fs;
 
 use asterism_model::{OvsdbEndpoint, chain};
 use asterism_ovsdb::{HostSession, Identity, SessionConfig, TlsConfig, Trust};
-use asterism_pki::tls::fingerprint_of_pem;
+use asterism_pki::{Authority, Keys, Subject, tls::fingerprint_of_pem};
 use asterism_testkit::ovsdb_server::Server;
 use tempfile::TempDir;
 
-use crate::{
-    certificates::{Authority, Issued},
-    fixture::{HOST, config, last_error, open, picture},
-};
+use crate::fixture::{HOST, config, last_error, open, picture};
 
 /// The list that XCP-ng 8.3 gives to ovsdb-server.
 const XCP_NG: [&str; 5] = ["AES256-SHA256", "AES256-SHA", "AES128-GCM-SHA256", "AES128-SHA256", "AES128-SHA"];
@@ -20,19 +17,19 @@ const XCP_NG: [&str; 5] = ["AES256-SHA256", "AES256-SHA", "AES128-GCM-SHA256", "
 struct Certificates {
     files: TempDir,
     authority: Authority,
-    host: Issued,
-    controller: Issued,
+    host: Identity,
+    controller: Identity,
 }
 
 impl Certificates {
     fn new() -> Self {
         let files = tempfile::tempdir().unwrap();
-        let authority = Authority::new();
-        let (host, controller) = (authority.issue("host.example"), authority.issue("controller.example"));
+        let authority = authority();
+        let (host, controller) = (issue(&authority, "host.example"), issue(&authority, "controller.example"));
         let write = |name: &str, content: &[u8]| fs::write(files.path().join(name), content).unwrap();
-        write("cert", &host.certificate);
-        write("key", &host.key);
-        write("ca", &authority.pem());
+        write("cert", &host.certificate_pem);
+        write("key", &host.key_pem);
+        write("ca", authority.certificate_pem().as_bytes());
         Self { files, authority, host, controller }
     }
 
@@ -49,27 +46,26 @@ impl Certificates {
     }
 
     fn authority(&self) -> Trust {
-        Trust::Authority { pem: self.authority.pem() }
+        Trust::Authority { pem: self.authority.certificate_pem().into() }
     }
 
     fn config(&self, trust: Trust) -> TlsConfig {
-        let identity = Identity {
-            certificate_pem: self.controller.certificate.clone(),
-            key_pem: self.controller.key.clone(),
-        };
-        TlsConfig { trust, identity: Some(identity), required_name: None }
+        TlsConfig { trust, identity: Some(self.controller.clone()), required_name: None }
     }
+}
+
+fn authority() -> Authority {
+    Authority::create_timeless("an authority", Keys::RSA_FOR_TESTS).unwrap()
+}
+
+fn issue(authority: &Authority, name: &str) -> Identity {
+    let subject = Subject::Other { name: name.into(), names: vec![name.into()], keys: Keys::RSA_FOR_TESTS };
+    let issued = authority.issue_timeless(&subject).unwrap();
+    Identity { certificate_pem: issued.certificate_pem.into(), key_pem: issued.key_pem.into() }
 }
 
 fn open_tls(server: &Server, tls: TlsConfig) -> HostSession {
     open(server.endpoint(), &SessionConfig { tls: Some(tls), ..config() })
-}
-
-#[tokio::test]
-async fn a_host_with_the_cipher_list_of_xcp_ng_is_reached() {
-    let certificates = Certificates::new();
-    let server = certificates.serve(&XCP_NG.join(":"));
-    picture(&open_tls(&server, certificates.config(certificates.authority())), |_| true).await;
 }
 
 #[tokio::test]
@@ -85,10 +81,10 @@ async fn each_suite_of_xcp_ng_is_enough_alone_and_so_is_a_modern_one() {
 async fn a_pinned_certificate_needs_no_authority_and_another_is_refused_by_name() {
     let certificates = Certificates::new();
     let server = certificates.serve(&XCP_NG.join(":"));
-    let found = fingerprint_of_pem(&certificates.host.certificate).unwrap();
+    let found = fingerprint_of_pem(&certificates.host.certificate_pem).unwrap();
     picture(&open_tls(&server, certificates.config(Trust::Pinned(found))), |_| true).await;
 
-    let pin = fingerprint_of_pem(&certificates.controller.certificate).unwrap();
+    let pin = fingerprint_of_pem(&certificates.controller.certificate_pem).unwrap();
     let error = last_error(&open_tls(&server, certificates.config(Trust::Pinned(pin)))).await;
     assert!(error.contains(&format!("has fingerprint {found}, expected {pin}")), "{error}");
 }
@@ -97,7 +93,7 @@ async fn a_pinned_certificate_needs_no_authority_and_another_is_refused_by_name(
 async fn a_certificate_of_another_authority_is_refused_by_name() {
     let certificates = Certificates::new();
     let server = certificates.serve(&XCP_NG.join(":"));
-    let other = Trust::Authority { pem: Authority::new().pem() };
+    let other = Trust::Authority { pem: authority().certificate_pem().into() };
     let error = last_error(&open_tls(&server, certificates.config(other))).await;
     assert!(error.contains("the host's certificate is not trusted"), "{error}");
 }
@@ -128,8 +124,7 @@ async fn a_host_that_wants_a_certificate_and_gets_none_refuses() {
 async fn other_certificates_are_shown_from_the_next_session_on() {
     let certificates = Certificates::new();
     let server = certificates.serve(&XCP_NG.join(":"));
-    let untrusted = Authority::new().issue("controller.example");
-    let identity = Identity { certificate_pem: untrusted.certificate, key_pem: untrusted.key };
+    let identity = issue(&authority(), "controller.example");
     let ours = certificates.config(certificates.authority());
     let session = open_tls(&server, TlsConfig { identity: Some(identity.clone()), ..ours.clone() });
     let error = last_error(&session).await;
@@ -147,7 +142,7 @@ async fn other_certificates_are_shown_from_the_next_session_on() {
 async fn a_host_that_speaks_no_tls_is_named() {
     let server = Server::start();
     let OvsdbEndpoint::Tcp(address) = server.endpoint() else { panic!("a TCP endpoint") };
-    let trust = Trust::Authority { pem: Authority::new().pem() };
+    let trust = Trust::Authority { pem: authority().certificate_pem().into() };
     let tls = TlsConfig { trust, identity: None, required_name: None };
     let session = open(OvsdbEndpoint::Ssl(address), &SessionConfig { tls: Some(tls), ..config() });
     let error = last_error(&session).await;

@@ -7,17 +7,17 @@ use asterism_model::{
 use asterism_testkit::ovsdb_server::Server;
 
 use crate::{
+    bond_members::removal,
     fixture::{
-        add_bridge, addition, bridge, bridge_of, claimed, config, fence, no_diff, open, picture, port,
-        rejected, shown, tunnel, unchanged,
+        add_bridge, addition, bridge, bridge_of, claimed, claimed_server, config, fence, no_diff, open,
+        picture, port, rejected, server_without, shown, tunnel, unchanged,
     },
     proxy::Proxy,
 };
 
 #[tokio::test]
 async fn a_diff_becomes_rows_that_the_picture_shows_at_once() {
-    let server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
+    let (_server, session) = claimed_server().await;
     let done = session.transact(add_bridge(bridge(7, &[2, 3])), fence(1, 5)).await;
     assert_eq!(done.outcome, Outcome::Applied);
 
@@ -41,8 +41,7 @@ async fn a_diff_becomes_rows_that_the_picture_shows_at_once() {
 
 #[tokio::test]
 async fn ports_come_and_go_and_change_in_place() {
-    let server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
+    let (_server, session) = claimed_server().await;
     session.transact(add_bridge(bridge(7, &[2, 3])), fence(1, 1)).await;
     let before = shown(&session);
     let (uuid, made) = bridge_of(&before, 7);
@@ -54,12 +53,7 @@ async fn ports_come_and_go_and_change_in_place() {
     let mut moved = tunnel(7, 3);
     moved.remote_ip = "10.9.9.9".parse().unwrap();
     let diff = HostDiff {
-        remove_ports: vec![PortRemoval {
-            bridge: uuid,
-            bridge_name: "ast7".into(),
-            port: *gone,
-            name: "at7-2".into(),
-        }],
+        remove_ports: vec![removal(&before, "at7-2")],
         // The name that becomes free may be taken in the same transaction.
         add_ports: vec![addition(&before, 7, port(7, 2)), addition(&before, 7, port(7, 4))],
         change_bridges: vec![BridgeChange {
@@ -108,15 +102,14 @@ async fn every_answer_finds_its_picture_with_monitor_cond_since() {
 #[tokio::test]
 async fn every_answer_finds_its_picture_with_plain_monitor() {
     let server = Server::start();
-    let proxy = Proxy::rewriting(server.endpoint(), "monitor_cond_since", "monitor_gone_since").await;
+    let proxy = Proxy::with_plain_monitor(server.endpoint()).await;
     every_answer_finds_its_picture(proxy.endpoint()).await;
     assert!(proxy.rewrote() > 0);
 }
 
 #[tokio::test]
 async fn several_tunnels_of_a_port_are_an_active_backup_bond() {
-    let server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
+    let (server, session) = claimed_server().await;
     let mut wanted = bridge(7, &[2]);
     let port = wanted.ports.get_mut("at7-2").unwrap();
     port.tunnels.push(tunnel(7, 3));
@@ -158,8 +151,7 @@ async fn a_raised_fence_refuses_everything_and_nothing_changes() {
 
 #[tokio::test]
 async fn a_lower_revision_of_the_same_epoch_and_another_cluster_are_fenced_too() {
-    let server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
+    let (server, session) = claimed_server().await;
     session.transact(no_diff(), fence(1, 8)).await;
     let before = server.dump();
     assert_eq!(session.transact(add_bridge(bridge(7, &[2])), fence(1, 7)).await.outcome, Outcome::Fenced);
@@ -239,8 +231,7 @@ async fn a_diff_that_names_a_foreign_row_is_refused_here() {
 
 #[tokio::test]
 async fn a_bridge_with_a_foreign_port_is_not_removed() {
-    let server = Server::start();
-    let session = claimed(server.endpoint(), &config()).await;
+    let (server, session) = claimed_server().await;
     session.transact(add_bridge(bridge(7, &[2])), fence(1, 0)).await;
     let (uuid, _) = bridge_of(&shown(&session), 7);
     server.vsctl(&["add-port", "ast7", "vif1.0"]);
@@ -254,11 +245,7 @@ async fn a_bridge_with_a_foreign_port_is_not_removed() {
 
 #[tokio::test]
 async fn a_schema_without_younger_columns_is_served_without_them() {
-    let server = Server::start_with_schema(|schema| {
-        for (table, column) in [("Interface", "mtu_request"), ("Port", "protected")] {
-            schema["tables"][table]["columns"].as_object_mut().unwrap().remove(column);
-        }
-    });
+    let server = server_without(&[("Interface", "mtu_request"), ("Port", "protected")]);
     let session = claimed(server.endpoint(), &config()).await;
     assert_eq!(session.transact(add_bridge(bridge(7, &[2])), fence(1, 0)).await.outcome, Outcome::Applied);
     // Nothing to compare with the target, so nothing to change for ever.

@@ -10,7 +10,7 @@ use crate::{
     observe::{carried, is_ours},
     plugin::pool_networks,
     schema::Table,
-    transaction::{mutate, update, wait},
+    transaction::wait,
     value::{map_json, uuid_json},
 };
 
@@ -39,7 +39,7 @@ impl Builder<'_> {
             ),
         );
         let removing = json!([["bridges", "delete", uuid_json(removal.bridge)]]);
-        self.write(format!("removing {what}"), mutate(Table::OpenVswitch, this(self.root), removing));
+        self.mutate(format!("removing {what}"), Table::OpenVswitch, self.root, removing);
         Ok(())
     }
 
@@ -65,9 +65,11 @@ impl Builder<'_> {
             row["other_config"] = map_json([(BPDU_KEY, "true")]);
         }
         let row = self.insert(Table::Bridge, &bridge.name, row);
-        self.write(
+        self.mutate(
             format!("adding bridge {}", bridge.name),
-            mutate(Table::OpenVswitch, this(self.root), json!([["bridges", "insert", row]])),
+            Table::OpenVswitch,
+            self.root,
+            json!([["bridges", "insert", row]]),
         );
         Ok(())
     }
@@ -87,28 +89,33 @@ impl Builder<'_> {
         if change.ends_spanning_tree {
             let known = ["stp_enable", "rstp_enable"].into_iter().filter(|it| self.knows(Table::Bridge, it));
             let row: Map<String, Value> = known.map(|column| (column.to_owned(), json!(false))).collect();
-            let ending = update(Table::Bridge, this(change.bridge), row.into());
-            self.write(format!("ending spanning tree on {what}"), ending);
+            self.update(format!("ending spanning tree on {what}"), Table::Bridge, change.bridge, row.into());
         }
         if let Some(datapath) = &change.datapath_type {
-            self.write(
+            self.update(
                 format!("changing {what}"),
-                update(Table::Bridge, this(change.bridge), json!({ "datapath_type": datapath })),
+                Table::Bridge,
+                change.bridge,
+                json!({ "datapath_type": datapath }),
             );
         }
         if change.ends_secure {
-            self.write(
+            self.update(
                 format!("enabling standalone forwarding on {what}"),
-                update(Table::Bridge, this(change.bridge), json!({ "fail_mode": ["set", []] })),
+                Table::Bridge,
+                change.bridge,
+                json!({ "fail_mode": ["set", []] }),
             );
         }
         let Some((interface, mtu)) = change.mtu_request else { return Ok(()) };
         self.require(Table::Interface, "mtu_request")?;
         self.belongs(interface, &change.name, |port| port.text("name") == change.name)?;
         self.check_name(Table::Interface, interface, &change.name);
-        self.write(
+        self.update(
             format!("changing the MTU of {what}"),
-            update(Table::Interface, this(interface), json!({ "mtu_request": mtu })),
+            Table::Interface,
+            interface,
+            json!({ "mtu_request": mtu }),
         );
         Ok(())
     }

@@ -7,12 +7,7 @@ use asterism_model::{
 use serde_json::{Value, json};
 
 use super::{Builder, ChangeRefusal, mark};
-use crate::{
-    fencing::this,
-    schema::Table,
-    transaction::{mutate, update},
-    value::map_json,
-};
+use crate::{schema::Table, value::map_json};
 
 impl Builder<'_> {
     /// An access port drops tagged frames, so guests reach no other VLAN.
@@ -33,7 +28,7 @@ impl Builder<'_> {
             "vlan_mode": "access",
         });
         let adding = json!([["ports", "insert", self.insert(Table::Port, &name, row)]]);
-        self.write(format!("adding port {name}"), mutate(Table::Bridge, this(place.bridge), adding));
+        self.mutate(format!("adding port {name}"), Table::Bridge, place.bridge, adding);
         Ok(())
     }
 
@@ -57,8 +52,12 @@ impl Builder<'_> {
         };
         let name = patch_name(network);
         self.check_interface(*patch, &name);
-        let change = update(Table::Interface, this(*patch), json!({ "bfd": bfd }));
-        self.write(format!("changing the beacon of interface {name}"), change);
+        self.update(
+            format!("changing the beacon of interface {name}"),
+            Table::Interface,
+            *patch,
+            json!({ "bfd": bfd }),
+        );
     }
 }
 

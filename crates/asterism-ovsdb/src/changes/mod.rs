@@ -33,7 +33,7 @@ use crate::{
     row::Row,
     schema::{Schema, Table},
     secret::TunnelSecrets,
-    transaction::{Transaction, insert, mutate, wait},
+    transaction::{Transaction, insert, mutate, update, wait},
     value::{map_json, uuid_json},
 };
 
@@ -144,7 +144,7 @@ impl Builder<'_> {
     fn insert(&mut self, table: Table, label: &str, row: Value) -> Value {
         let name = format!("row{}", self.named);
         self.named += 1;
-        self.write(format!("inserting {} {label}", table.name()), insert(table, &name, row));
+        self.writes.push((format!("inserting {} {label}", table.name()), insert(table, &name, row)));
         json!(["named-uuid", name])
     }
 
@@ -152,8 +152,12 @@ impl Builder<'_> {
         self.checks.push((purpose, operation));
     }
 
-    fn write(&mut self, purpose: String, operation: Value) {
-        self.writes.push((purpose, operation));
+    fn update(&mut self, purpose: String, table: Table, row: RowUuid, columns: Value) {
+        self.writes.push((purpose, update(table, this(row), columns)));
+    }
+
+    fn mutate(&mut self, purpose: String, table: Table, row: RowUuid, mutations: Value) {
+        self.writes.push((purpose, mutate(table, this(row), mutations)));
     }
 
     fn knows(&self, table: Table, column: &str) -> bool {
@@ -184,10 +188,13 @@ impl Builder<'_> {
         );
     }
 
+    fn existing(&self, table: Table, row: RowUuid, what: &str) -> Result<&Row, ChangeRefusal> {
+        self.replica.row(table, row).ok_or_else(|| ChangeRefusal::Gone { what: what.to_owned() })
+    }
+
     /// The row, if it exists and is ours.
     fn ours(&self, table: Table, row: RowUuid, what: &str) -> Result<&Row, ChangeRefusal> {
-        let row =
-            self.replica.row(table, row).ok_or_else(|| ChangeRefusal::Gone { what: what.to_owned() })?;
+        let row = self.existing(table, row, what)?;
         if is_ours(row) { Ok(row) } else { Err(ChangeRefusal::Foreign { what: what.to_owned() }) }
     }
 
@@ -199,10 +206,7 @@ impl Builder<'_> {
         owns: impl Fn(&Row) -> bool,
     ) -> Result<(), ChangeRefusal> {
         let what = || format!("interface {name}");
-        let row = self
-            .replica
-            .row(Table::Interface, interface)
-            .ok_or_else(|| ChangeRefusal::Gone { what: what() })?;
+        let row = self.existing(Table::Interface, interface, &what())?;
         let mut ports = self.replica.rows(Table::Port).map(|(_, port)| port);
         let belongs = is_ours(row)
             || ports.any(|port| owns(port) && port.uuids("interfaces").any(|held| held == interface));

@@ -13,7 +13,7 @@ use crate::{
     observe::{FALLBACK_KEY, FORGETTING_KEY, PRIMARY_KEY, is_ours},
     plugin::{known_name, plugin_ports, pool_networks},
     schema::Table,
-    transaction::{mutate, update, wait},
+    transaction::wait,
     value::{map_json, uuid_json},
 };
 
@@ -21,8 +21,7 @@ impl Builder<'_> {
     /// Marks a bridge that its pool made for the adopted network.
     pub(super) fn claim_bridge(&mut self, claim: &BridgeClaim) -> Result<(), ChangeRefusal> {
         let what = format!("bridge {}", claim.name);
-        let row = self.replica.row(Table::Bridge, claim.bridge);
-        let row = row.ok_or_else(|| ChangeRefusal::Gone { what: what.clone() })?;
+        let row = self.existing(Table::Bridge, claim.bridge, &what)?;
         if is_ours(row) || row.text("name") != claim.name || !pool_networks(row).contains(&claim.uuid) {
             return Err(ChangeRefusal::Foreign { what });
         }
@@ -34,7 +33,7 @@ impl Builder<'_> {
         );
         self.claimed.insert(claim.bridge);
         let marking = json!([["external_ids", "insert", mark(claim.network)]]);
-        self.write(format!("marking {what}"), mutate(Table::Bridge, this(claim.bridge), marking));
+        self.mutate(format!("marking {what}"), Table::Bridge, claim.bridge, marking);
         Ok(())
     }
 
@@ -72,22 +71,22 @@ impl Builder<'_> {
         if self.knows(Table::Port, "bond_mode") {
             row["bond_mode"] = json!(BACKUP);
         }
-        self.write(format!("changing {what}"), update(Table::Port, this(claim.port), row));
+        self.update(format!("changing {what}"), Table::Port, claim.port, row);
         let mut marking = vec![json!(["external_ids", "insert", mark(claim.network)])];
         if self.knows(Table::Port, "other_config") {
             marking.push(json!(["other_config", "delete", ["set", plugin_keys()]]));
         }
-        self.write(format!("marking {what}"), mutate(Table::Port, this(claim.port), marking.into()));
+        self.mutate(format!("marking {what}"), Table::Port, claim.port, marking.into());
         // The options stay unchanged; otherwise the switch would rebuild the tunnel.
         let row = json!({ "bfd": map_json(claim.tunnel.to_bfd().iter()) });
         let what = format!("interface {}", seen.interface_name);
-        self.write(format!("changing {what}"), update(Table::Interface, this(seen.interface), row));
+        self.update(format!("changing {what}"), Table::Interface, seen.interface, row);
         let marks = map_json([
             (NETWORK_KEY, claim.network.0.to_string()),
             (TUNNEL_KEY, claim.tunnel.name.to_string()),
         ]);
         let marking = json!([["external_ids", "insert", marks]]);
-        self.write(format!("marking {what}"), mutate(Table::Interface, this(seen.interface), marking));
+        self.mutate(format!("marking {what}"), Table::Interface, seen.interface, marking);
         Ok(())
     }
 
@@ -102,7 +101,7 @@ impl Builder<'_> {
         }
         self.check_held(removal.bridge, &removal.bridge_name, removal.port, &what);
         let removing = json!([["ports", "delete", uuid_json(removal.port)]]);
-        self.write(format!("removing {what}"), mutate(Table::Bridge, this(removal.bridge), removing));
+        self.mutate(format!("removing {what}"), Table::Bridge, removal.bridge, removing);
         Ok(())
     }
 
@@ -115,7 +114,7 @@ impl Builder<'_> {
         }
         let unmarking = json!([["external_ids", "delete", ["set", [NETWORK_KEY]]]]);
         let what = format!("unmarking bridge {}", release.name);
-        self.write(what, mutate(Table::Bridge, this(release.bridge), unmarking));
+        self.mutate(what, Table::Bridge, release.bridge, unmarking);
         Ok(())
     }
 
@@ -135,7 +134,7 @@ impl Builder<'_> {
             marking.push(json!(["other_config", "delete", ["set", ours]]));
             marking.push(json!(["other_config", "insert", map_json([(PLUGIN_NETWORK_KEY, uuid)])]));
         }
-        self.write(format!("marking {what}"), mutate(Table::Port, this(port.port), marking.into()));
+        self.mutate(format!("marking {what}"), Table::Port, port.port, marking.into());
         let mut row = json!({});
         if self.knows(Table::Port, "protected") {
             row["protected"] = json!(false);
@@ -147,21 +146,20 @@ impl Builder<'_> {
             row["lacp"] = json!(["set", []]);
             row["bond_downdelay"] = json!(0);
         }
-        self.write(format!("changing {what}"), update(Table::Port, this(port.port), row));
+        self.update(format!("changing {what}"), Table::Port, port.port, row);
         // The plugin has no BFD. It identifies a tunnel by its remote end, and ignores the other options.
         let what = format!("interface {}", port.tunnel.name);
         let row = json!({ "bfd": ["map", []] });
-        self.write(format!("changing {what}"), update(Table::Interface, this(port.interface), row));
+        self.update(format!("changing {what}"), Table::Interface, port.interface, row);
         let unmarking = json!([["external_ids", "delete", ["set", [NETWORK_KEY, TUNNEL_KEY]]]]);
-        self.write(format!("unmarking {what}"), mutate(Table::Interface, this(port.interface), unmarking));
+        self.mutate(format!("unmarking {what}"), Table::Interface, port.interface, unmarking);
         Ok(())
     }
 
     /// Demands that the bridge is an adopted one, or made one by this transaction.
     fn require_adopted(&self, bridge: asterism_model::RowUuid, name: &str) -> Result<(), ChangeRefusal> {
         let what = || format!("bridge {name}");
-        let row = self.replica.row(Table::Bridge, bridge);
-        let row = row.ok_or_else(|| ChangeRefusal::Gone { what: what() })?;
+        let row = self.existing(Table::Bridge, bridge, &what())?;
         let is_adopted = is_ours(row) && !pool_networks(row).is_empty();
         if is_adopted || self.claimed.contains(&bridge) {
             Ok(())

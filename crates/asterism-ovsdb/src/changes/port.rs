@@ -10,7 +10,6 @@ use serde_json::{Map, Value, json};
 
 use super::{Builder, ChangeRefusal, mark};
 use crate::{
-    fencing::this,
     forwarding::SNOOPING_KEYS,
     observe::{
         BLOCKING_VLAN, BOND_COLUMNS, DOWNDELAY_MS, FALLBACK_KEY, FORGETTING_KEY, PRIMARY_KEY, RECHECK_OPTION,
@@ -20,7 +19,7 @@ use crate::{
     row::Row,
     schema::Table,
     secret::LIFETIME_OPTION,
-    transaction::{mutate, update, wait},
+    transaction::wait,
     value::{map_json, uuid_json},
 };
 
@@ -33,9 +32,11 @@ impl Builder<'_> {
         let port = uuid_json(removal.port);
         self.check_held(removal.bridge, &removal.bridge_name, removal.port, &what);
         self.check_name(Table::Port, removal.port, &removal.name);
-        self.write(
+        self.mutate(
             format!("removing {what}"),
-            mutate(Table::Bridge, this(removal.bridge), json!([["ports", "delete", port]])),
+            Table::Bridge,
+            removal.bridge,
+            json!([["ports", "delete", port]]),
         );
         Ok(())
     }
@@ -49,8 +50,7 @@ impl Builder<'_> {
 
     pub(super) fn add_port(&mut self, addition: &PortAddition) -> Result<(), ChangeRefusal> {
         let what = format!("bridge {}", addition.bridge_name);
-        let row = self.replica.row(Table::Bridge, addition.bridge);
-        let row = row.ok_or_else(|| ChangeRefusal::Gone { what: what.clone() })?;
+        let row = self.existing(Table::Bridge, addition.bridge, &what)?;
         match carried(row) {
             // The name identifies the network.
             Some((network, BridgeOwner::Pool)) if network == addition.network => {
@@ -65,9 +65,11 @@ impl Builder<'_> {
             }
         }
         let port = self.insert_port(addition.network, &addition.port)?;
-        self.write(
+        self.mutate(
             format!("adding port {}", addition.port.name),
-            mutate(Table::Bridge, this(addition.bridge), json!([["ports", "insert", port]])),
+            Table::Bridge,
+            addition.bridge,
+            json!([["ports", "insert", port]]),
         );
         Ok(())
     }
@@ -104,8 +106,7 @@ impl Builder<'_> {
         name: &str,
     ) -> Result<(), ChangeRefusal> {
         let what = || format!("interface {name}");
-        let row = self.replica.row(Table::Interface, interface);
-        let row = row.ok_or_else(|| ChangeRefusal::Gone { what: what() })?;
+        let row = self.existing(Table::Interface, interface, &what())?;
         if !members.contains(&interface) || known_name(row) != name {
             return Err(ChangeRefusal::NoMember { what: what(), port: change.name.clone() });
         }
@@ -127,7 +128,7 @@ impl Builder<'_> {
         let columns = [("tag", empty()), ("vlan_mode", empty()), ("bond_updelay", json!(0))];
         let known = columns.into_iter().filter(|(column, _)| self.knows(Table::Port, column));
         let row: Map<String, Value> = known.map(|(column, value)| (column.to_owned(), value)).collect();
-        self.write(format!("resetting {what}"), update(Table::Port, this(port), row.into()));
+        self.update(format!("resetting {what}"), Table::Port, port, row.into());
         for key in SNOOPING_KEYS {
             self.configure(Table::Port, port, key, Some("true"), format!("flooding multicast on {what}"));
         }
@@ -135,7 +136,7 @@ impl Builder<'_> {
             if self.replica.row(Table::Interface, *member).is_some_and(|it| it.integer("cfm_mpid").is_some())
             {
                 let row = json!({ "cfm_mpid": empty() });
-                self.write(format!("ending CFM on {what}"), update(Table::Interface, this(*member), row));
+                self.update(format!("ending CFM on {what}"), Table::Interface, *member, row);
             }
         }
     }
@@ -157,7 +158,7 @@ impl Builder<'_> {
             row.extend(bond_columns(mode));
         }
         if !row.is_empty() {
-            self.write(format!("changing {what}"), update(Table::Port, this(change.port), row.into()));
+            self.update(format!("changing {what}"), Table::Port, change.port, row.into());
         }
         if matches!(change.mode, Some(BondMode::Ready | BondMode::Open)) {
             // The key is set at creation, but may have been removed by hand. Other keys must stay.
@@ -203,7 +204,7 @@ impl Builder<'_> {
         let (key, value) = RECHECK_OPTION;
         let mutator = if row.get("options", key) == Some(value) { "delete" } else { "insert" };
         let mutations = json!([["options", mutator, map_json([RECHECK_OPTION])]]);
-        self.write(format!("reviving {what}"), mutate(Table::Interface, this(member), mutations));
+        self.mutate(format!("reviving {what}"), Table::Interface, member, mutations);
     }
 
     /// Selects a working member when a plain port becomes a bond, or a bond loses its active member. The
@@ -241,7 +242,7 @@ impl Builder<'_> {
     ) {
         let mut mutations = vec![json!(["other_config", "delete", ["set", [key]]])];
         mutations.extend(value.map(|value| json!(["other_config", "insert", map_json([(key, value)])])));
-        self.write(what, mutate(table, this(row), mutations.into()));
+        self.mutate(what, table, row, mutations.into());
     }
 
     /// Inserts new members before it deletes old ones. Mutations are applied one by one, and a port always
@@ -260,8 +261,12 @@ impl Builder<'_> {
             mutations.push(json!(["interfaces", "delete", ["set", removed]]));
         }
         if !mutations.is_empty() {
-            let mutation = mutate(Table::Port, this(change.port), mutations.into());
-            self.write(format!("changing the interfaces of {what}"), mutation);
+            self.mutate(
+                format!("changing the interfaces of {what}"),
+                Table::Port,
+                change.port,
+                mutations.into(),
+            );
         }
         Ok(())
     }
@@ -271,10 +276,7 @@ impl Builder<'_> {
         self.belongs(change.interface, name, is_ours)?;
         self.check_interface(change.interface, name);
         let row = Value::Object(self.tunnel_columns(&change.tunnel)?.into_iter().collect());
-        self.write(
-            format!("changing interface {name}"),
-            update(Table::Interface, this(change.interface), row),
-        );
+        self.update(format!("changing interface {name}"), Table::Interface, change.interface, row);
         Ok(())
     }
 

@@ -81,8 +81,7 @@ async fn all_killed_at_once_come_back_with_all_that_was_acknowledged() {
 async fn a_follower_behind_the_dropped_log_catches_up_by_a_snapshot() {
     let settings = Settings { snapshot_every: 40, ..Settings::default() };
     let mut cluster = Cluster::with(3, settings).await;
-    let leader = cluster.leader().await;
-    let (follower, _) = cluster.running().find(|(node, _)| *node != leader).unwrap();
+    let (_, follower) = cluster.leader_and_follower().await;
     cluster.kill(follower);
     let index = make_large(&cluster).await;
     let purged = eventually("the log to be dropped", async || {
@@ -177,7 +176,7 @@ async fn a_leader_cut_off_promises_nothing_and_follows_when_it_is_back() {
     let new = eventually("another leader", async || {
         let new = cluster.leader_among(&others).await;
         let proposed = propose(cluster.replica(new), add_pool("p")).await;
-        proposed.map(|_| new).map_err(|error| error.to_string())
+        proposed.map(|_| new)
     })
     .await;
     let deadline = Duration::from_millis(300);
@@ -201,8 +200,7 @@ async fn a_leader_cut_off_promises_nothing_and_follows_when_it_is_back() {
 #[tokio::test]
 async fn a_node_cut_off_for_long_does_not_depose_the_leader_when_it_is_back() {
     let cluster = Cluster::new(3).await;
-    let leader = cluster.leader().await;
-    let (away, _) = cluster.running().find(|(node, _)| *node != leader).unwrap();
+    let (leader, away) = cluster.leader_and_follower().await;
     let term = cluster.replica(leader).status().term;
     cluster.isolate(away);
     // Long enough for an election, if there were no pre-vote.
@@ -223,8 +221,7 @@ async fn a_node_cut_off_for_long_does_not_depose_the_leader_when_it_is_back() {
 #[tokio::test]
 async fn a_peer_that_accepts_and_never_answers_delays_no_other() {
     let cluster = Cluster::new(3).await;
-    let leader = cluster.leader().await;
-    let (frozen, _) = cluster.running().find(|(node, _)| *node != leader).unwrap();
+    let (leader, frozen) = cluster.leader_and_follower().await;
     cluster.isolate(frozen);
     let index = cluster.commit_pools("p", 50).await;
     assert_eq!(cluster.leader().await, leader);
@@ -242,8 +239,7 @@ async fn a_retried_request_takes_effect_once() {
         eventually("an answer", async || {
             let leader = cluster.leader().await;
             let replica = cluster.replica(leader);
-            let sent = replica.propose(add_pool("p"), request(session), Timestamp(1), DEADLINE).await;
-            sent.map_err(|error| error.to_string())
+            replica.propose(add_pool("p"), request(session), Timestamp(1), DEADLINE).await
         })
         .await
     };
@@ -260,8 +256,7 @@ async fn a_retried_request_takes_effect_once() {
 #[tokio::test]
 async fn leadership_is_handed_to_the_node_that_was_named() {
     let cluster = Cluster::new(3).await;
-    let leader = cluster.leader().await;
-    let (target, _) = cluster.running().find(|(node, _)| *node != leader).unwrap();
+    let (leader, target) = cluster.leader_and_follower().await;
     let new = cluster.replica(leader).transfer_leadership(Some(NodeId(target)), TIMEOUT).await.unwrap();
     assert_eq!(new.node, NodeId(target));
     assert_eq!(cluster.leader_among(&[target]).await, target);
@@ -296,8 +291,7 @@ async fn leadership_is_not_handed_to_a_node_that_cannot_take_it() {
 #[tokio::test]
 async fn a_large_command_is_committed_over_a_slow_line_and_so_is_what_follows() {
     let mut cluster = Cluster::with(3, Settings { timing: Timing::default(), ..Settings::default() }).await;
-    let leader = cluster.leader().await;
-    let (away, _) = cluster.running().find(|(node, _)| *node != leader).unwrap();
+    let (_, away) = cluster.leader_and_follower().await;
     cluster.kill(away);
     // Two seconds for the command, where an answer to a small message is waited for one.
     cluster.slow_down(512 << 10);
@@ -355,7 +349,7 @@ async fn make_large(cluster: &Cluster) -> u64 {
         let committed = eventually("a batch to be committed", async || {
             let leader = cluster.replica(cluster.leader().await);
             let networks = (0..100).map(|number| create_network(&format!("network-{batch}-{number}")));
-            try_join_all(networks.map(|network| propose(leader, network))).await.map_err(|it| it.to_string())
+            try_join_all(networks.map(|network| propose(leader, network))).await
         })
         .await;
         index = committed.iter().map(|committed| committed.index).max().unwrap();

@@ -158,12 +158,7 @@ async fn a_member_that_denies_an_acknowledged_entry_is_refused_even_without_a_hi
     let (disks, now) = ([1, 2].map(|_| Arc::new(SimLog::default())), Arc::default());
     let (leader, follower) = (start(1, &disks[0], &now).await, start(2, &disks[1], &now).await);
     leader.accepts(&follower).await.unwrap();
-    let request = AppendEntriesRequest::<TokioTypes> {
-        vote: Vote::new_committed(1, 1),
-        prev_log_id: Some(id(5)),
-        entries: Vec::new(),
-        leader_commit: None,
-    };
+    let request = AppendEntriesRequest { prev_log_id: Some(id(5)), ..heartbeat(1, 1) };
     leader.local_node.appended(NodeId(2), &request, &AppendEntriesResponse::Success).unwrap();
     let of_first_release = Envelope { history: None, ..follower.local_node.write(NodeId(1), &()).unwrap() };
     leader.local_node.check(&of_first_release).expect("a downgrade is no loss");

@@ -26,7 +26,7 @@ fn peer(cluster: &Cluster, node: u64) -> Peer {
     Peer { node: NodeId(node), address: cluster.addresses[&node].to_string() }
 }
 
-fn voters(cluster: &Cluster, node: u64) -> BTreeSet<u64> {
+pub fn voters(cluster: &Cluster, node: u64) -> BTreeSet<u64> {
     let members = cluster.replica(node).status().members;
     members.into_iter().filter(|member| member.voter).map(|member| member.peer.node.0).collect()
 }
@@ -35,16 +35,12 @@ fn voters(cluster: &Cluster, node: u64) -> BTreeSet<u64> {
 async fn grow(cluster: &Cluster, node: u64) {
     eventually("a learner", async || {
         let leader = cluster.replica(cluster.leader().await);
-        leader
-            .participant()
-            .add_learner(&peer(cluster, node), TIMEOUT)
-            .await
-            .map_err(|error| error.to_string())
+        leader.participant().add_learner(&peer(cluster, node), TIMEOUT).await
     })
     .await;
     eventually("a voter", async || {
         let leader = cluster.replica(cluster.leader().await);
-        leader.participant().promote(NodeId(node), None, TIMEOUT).await.map_err(|error| error.to_string())
+        leader.participant().promote(NodeId(node), None, TIMEOUT).await
     })
     .await;
 }
@@ -66,9 +62,7 @@ async fn a_cluster_grows_from_one_to_five_and_back_without_stopping() {
             let leader = cluster.leader().await;
             match voters(&cluster, leader).into_iter().find(|node| *node != leader) {
                 Some(node) if voters(&cluster, leader).len() > left => {
-                    let removed =
-                        cluster.replica(leader).participant().remove_member(NodeId(node), TIMEOUT).await;
-                    removed.map_err(|error| error.to_string())
+                    cluster.replica(leader).participant().remove_member(NodeId(node), TIMEOUT).await
                 }
                 _ => Ok(()),
             }
@@ -100,8 +94,7 @@ async fn a_dead_voter_is_replaced_in_one_step_and_its_vote_never_counts_beside_i
 #[tokio::test]
 async fn a_voter_that_is_demoted_still_follows() {
     let cluster = some_of(3, 3).await;
-    let leader = cluster.leader().await;
-    let node = (1..=3).find(|node| *node != leader).unwrap();
+    let (leader, node) = cluster.leader_and_follower().await;
     cluster.replica(leader).participant().demote(NodeId(node), TIMEOUT).await.unwrap();
     assert!(!voters(&cluster, leader).contains(&node));
     let index = cluster.commit(add_pool("p")).await.index;
@@ -116,8 +109,7 @@ async fn a_voter_that_is_demoted_still_follows() {
 #[tokio::test]
 async fn a_removed_node_that_keeps_running_is_refused_and_disturbs_no_member() {
     let cluster = some_of(3, 3).await;
-    let leader = cluster.leader().await;
-    let gone = (1..=3).find(|node| *node != leader).unwrap();
+    let (leader, gone) = cluster.leader_and_follower().await;
     let leading = cluster.replica(leader);
     propose(leading, retire(gone)).await.unwrap();
     leading.participant().remove_member(NodeId(gone), TIMEOUT).await.unwrap();
@@ -135,8 +127,7 @@ async fn a_removed_node_that_keeps_running_is_refused_and_disturbs_no_member() {
 #[tokio::test]
 async fn a_node_that_must_not_stand_for_election_does_not_and_still_votes() {
     let mut cluster = some_of(3, 3).await;
-    let leader = cluster.leader().await;
-    let drained = (1..=3).find(|node| *node != leader).unwrap();
+    let (leader, drained) = cluster.leader_and_follower().await;
     let other = (1..=3).find(|node| ![leader, drained].contains(node)).unwrap();
     // Without all that was committed the other could not win.
     let index = cluster.commit(add_pool("p")).await.index;
@@ -149,8 +140,7 @@ async fn a_node_that_must_not_stand_for_election_does_not_and_still_votes() {
 #[tokio::test]
 async fn a_node_that_alone_holds_what_was_committed_leads_once_it_may_stand() {
     let mut cluster = some_of(3, 3).await;
-    let leader = cluster.leader().await;
-    let drained = (1..=3).find(|node| *node != leader).unwrap();
+    let (leader, drained) = cluster.leader_and_follower().await;
     let other = (1..=3).find(|node| ![leader, drained].contains(node)).unwrap();
     cluster.replica(drained).participant().allow_election(false);
     cluster.kill(other);
@@ -166,8 +156,7 @@ async fn a_node_that_alone_holds_what_was_committed_leads_once_it_may_stand() {
 #[tokio::test]
 async fn leadership_is_not_handed_to_a_drained_node() {
     let cluster = some_of(3, 3).await;
-    let leader = cluster.leader().await;
-    let drained = (1..=3).find(|node| *node != leader).unwrap();
+    let (leader, drained) = cluster.leader_and_follower().await;
     let drain = MemberChange::Drain { node: NodeId(drained) };
     cluster.commit(Operation::ChangeMembers(drain)).await;
     let leading = cluster.replica(leader);
@@ -187,8 +176,7 @@ async fn a_recovered_survivor_keeps_its_entries_and_refuses_the_lost_nodes() {
     let config = cluster.config(survivor);
     let open = eventually("the directory to be free", async || {
         let config = config.clone();
-        let opened = tokio::task::spawn_blocking(move || Survivor::open(config, None)).await.unwrap();
-        opened.map_err(|error| error.to_string())
+        tokio::task::spawn_blocking(move || Survivor::open(config, None)).await.unwrap()
     })
     .await;
     let findings = &open.chosen.1;
@@ -201,7 +189,7 @@ async fn a_recovered_survivor_keeps_its_entries_and_refuses_the_lost_nodes() {
     let old = cluster.leader_among(&lost).await;
     cluster.start(survivor).await;
     let proposed = eventually("the survivor to lead", async || {
-        propose(cluster.replica(survivor), add_pool("new")).await.map_err(|error| error.to_string())
+        propose(cluster.replica(survivor), add_pool("new")).await
     })
     .await;
     assert!(matches!(proposed.reply, Reply::Applied { .. }), "{proposed:?}");

@@ -48,9 +48,7 @@ fn what_was_acknowledged_survives_a_kill_at_any_moment() -> Result<(), Failed> {
         }
     }
     let held = count(dir.path())?;
-    if held < promised {
-        return Err(format!("{promised} were promised, and {held} are there").into());
-    }
+    assert!(held >= promised, "{promised} were promised, and {held} are there");
     Ok(())
 }
 
@@ -76,27 +74,18 @@ fn a_full_disk_stops_the_replica_with_a_sentence_and_loses_nothing() -> Result<(
     command.arg(env::current_exe()?).args(CHILD).env("CHILD_DIR", dir.path());
     let output = command.stderr(Stdio::inherit()).output()?;
     let stdout = String::from_utf8(output.stdout)?;
-    if !output.status.success() {
-        return Err(format!("the script ended early:\n{stdout}").into());
-    }
+    assert!(output.status.success(), "the script ended early:\n{stdout}");
     let number = |word: &str| -> Result<u64, Failed> {
         let found = stdout.lines().rev().find_map(|line| line.strip_prefix(word)?.trim().parse().ok());
         found.ok_or_else(|| format!("no `{word}` in:\n{stdout}").into())
     };
     let (held, counted) = (number("held")?, number("counted")?);
     for word in ["exited", "without space"] {
-        let exit = number(word)?;
-        if exit != u64::from(STOPPED) {
-            return Err(format!("{word} {exit}, and expected {STOPPED}:\n{stdout}").into());
-        }
+        assert_eq!(number(word)?, u64::from(STOPPED), "{word}:\n{stdout}");
     }
     let sentence = stdout.lines().find_map(|line| line.strip_prefix("failed ")).ok_or("no sentence")?;
-    if !sentence.contains("No space left on device") {
-        return Err(format!("it said `{sentence}`").into());
-    }
-    if held == 0 || counted < held {
-        return Err(format!("{held} were promised, and {counted} are there:\n{stdout}").into());
-    }
+    assert!(sentence.contains("No space left on device"), "it said `{sentence}`");
+    assert!(held > 0 && counted >= held, "{held} were promised, and {counted} are there:\n{stdout}");
     Ok(())
 }
 

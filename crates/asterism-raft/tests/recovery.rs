@@ -203,6 +203,23 @@ fn unsynced_entries_are_not_acknowledged_and_are_lost_from_the_end() {
 }
 
 #[test]
+fn one_sync_serves_all_that_waited_and_in_order() {
+    let disk = Arc::new(SimLog::default());
+    let (log, word) = slow(&disk);
+    let (done, acknowledged) = channel();
+    for index in 0..10 {
+        let done = done.clone();
+        let on_done = move |result: std::io::Result<()>| done.send((index, result.is_ok())).unwrap();
+        log.append(vec![blank(1, index)], Box::new(on_done)).unwrap();
+    }
+    // The first sync serves what the thread found when it woke up, the second all the rest.
+    word.send(()).unwrap();
+    word.send(()).unwrap();
+    assert!((0..10).all(|index| acknowledged.recv().unwrap() == (index, true)));
+    assert!(disk.syncs() <= 2);
+}
+
+#[test]
 fn a_vote_is_not_sent_before_it_is_durable() {
     let disk = Arc::new(SimLog::default());
     let (log, word) = slow(&disk);

@@ -2,11 +2,14 @@
 
 use std::fs;
 
-use crate::support::{
-    TIMEOUT,
-    cluster::{Cluster, DEADLINE, Settings, add_pool, has_pool},
-    eventually,
-    pki::Pki,
+use crate::{
+    members::voters,
+    support::{
+        TIMEOUT,
+        cluster::{Cluster, DEADLINE, Settings, add_pool, has_pool},
+        eventually,
+        pki::Pki,
+    },
 };
 use asterism_model::NodeId;
 use asterism_raft::{InitError, MembershipError, Peer, StartError};
@@ -131,14 +134,10 @@ async fn a_node_whose_directory_was_wiped_is_refused_until_it_is_added_under_a_n
     let mut cluster = Cluster::new(3).await;
     let index = cluster.commit_pools("p", 5).await;
     cluster.agree(index).await;
-    let leader = cluster.leader().await;
-    let (wiped, _) = cluster.running().find(|(node, _)| *node != leader).unwrap();
+    let (leader, wiped) = cluster.leader_and_follower().await;
     cluster.kill(wiped);
     let vacant = cluster.data_dir(wiped);
-    eventually("the directory to be free", async || {
-        fs::remove_dir_all(&vacant).map_err(|error| error.to_string())
-    })
-    .await;
+    eventually("the directory to be free", async || fs::remove_dir_all(&vacant)).await;
     cluster.start(wiped).await;
     let index = cluster.commit_pools("q", 5).await;
     assert_eq!(cluster.leader().await, leader, "the leader bears it");
@@ -160,12 +159,7 @@ async fn a_node_whose_directory_was_wiped_is_refused_until_it_is_added_under_a_n
     leading.participant().promote(NodeId(4), None, TIMEOUT).await.unwrap();
     cluster.agree(index).await;
     assert!(has_pool(cluster.replica(wiped), "q-4"));
-    let members = cluster.replica(leader).status().members;
-    let voters: Vec<u64> =
-        members.iter().filter(|member| member.voter).map(|member| member.peer.node.0).collect();
-    let mut expected: Vec<u64> = (1..=4).filter(|node| *node != wiped).collect();
-    expected.sort_unstable();
-    assert_eq!(voters, expected);
+    assert_eq!(voters(&cluster, leader), (1..=4).filter(|node| *node != wiped).collect());
 }
 
 #[tokio::test]

@@ -133,57 +133,10 @@ impl Worker {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::mpsc::{channel, sync_channel};
+    use std::sync::mpsc::sync_channel;
 
     use super::*;
-    use crate::disk::{
-        Batch,
-        sim::{Fault, SimLog},
-    };
-
-    /// A disk whose sync waits until it is let through.
-    struct Gate {
-        disk: SimLog,
-        let_through: Mutex<Receiver<()>>,
-    }
-
-    impl LogDisk for Gate {
-        fn read(&self, range: std::ops::Range<u64>, max_bytes: usize) -> io::Result<Vec<(u64, Vec<u8>)>> {
-            self.disk.read(range, max_bytes)
-        }
-        fn value(&self, slot: crate::disk::Slot) -> io::Result<Option<Vec<u8>>> {
-            self.disk.value(slot)
-        }
-        fn write(&self, batch: Batch) -> io::Result<()> {
-            self.disk.write(batch)
-        }
-        fn sync(&self) -> io::Result<()> {
-            self.let_through.lock().unwrap().recv().unwrap();
-            self.disk.sync()
-        }
-    }
-
-    #[test]
-    fn one_sync_serves_all_that_waited_and_in_order() {
-        let (gate, let_through) = channel();
-        let disk = Arc::new(Gate { disk: SimLog::default(), let_through: Mutex::new(let_through) });
-        let flusher = Flusher::new(Blocking::Threads, disk.clone(), Failure::default()).unwrap();
-        let (done, seen) = channel();
-        for number in 0..10 {
-            let done = done.clone();
-            flusher.submit(Box::new(move |result| {
-                result.unwrap();
-                done.send(number).unwrap();
-            }));
-        }
-        // The first sync serves what the thread found when it woke up, the second all the rest.
-        gate.send(()).unwrap();
-        gate.send(()).unwrap();
-        let order: Vec<i32> = (0..10).map(|_| seen.recv().unwrap()).collect();
-        assert_eq!(order, (0..10).collect::<Vec<_>>());
-        assert!(disk.disk.syncs() <= 2);
-        flusher.close();
-    }
+    use crate::disk::sim::{Fault, SimLog};
 
     #[test]
     fn after_a_failed_sync_nothing_is_synced_again() {

@@ -259,6 +259,11 @@ impl Cluster {
         self.leader_among(&self.running.keys().copied().collect::<Vec<_>>()).await
     }
 
+    pub async fn leader_and_follower(&self) -> (u64, u64) {
+        let leader = self.leader().await;
+        (leader, *self.running.keys().find(|node| **node != leader).unwrap())
+    }
+
     pub async fn leader_among(&self, nodes: &[u64]) -> u64 {
         eventually("a leader", async || {
             let leads = |node: &&u64| self.replica(**node).watch_leadership().borrow().is_leader;
@@ -273,7 +278,7 @@ impl Cluster {
     pub async fn commit(&self, operation: Operation) -> Proposed {
         eventually("a commit", async || {
             let leader = self.leader().await;
-            propose(self.replica(leader), operation.clone()).await.map_err(|error| error.to_string())
+            propose(self.replica(leader), operation.clone()).await
         })
         .await
     }

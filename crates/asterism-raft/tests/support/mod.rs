@@ -5,7 +5,7 @@ pub mod cluster;
 pub mod pki;
 pub mod proxy;
 
-use std::time::Duration;
+use std::{fmt::Display, time::Duration};
 
 use tokio::time::{Instant, sleep};
 
@@ -16,7 +16,7 @@ pub const RETRY: Duration = Duration::from_millis(20);
 pub const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Waits for a state. `probe` returns it, or describes the current one.
-pub async fn eventually<T>(what: &str, mut probe: impl AsyncFnMut() -> Result<T, String>) -> T {
+pub async fn eventually<T, E: Display>(what: &str, mut probe: impl AsyncFnMut() -> Result<T, E>) -> T {
     let start = Instant::now();
     loop {
         let seen = match probe().await {

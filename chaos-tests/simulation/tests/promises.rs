@@ -48,10 +48,10 @@ fn these_seeds_keep_every_promise_and_every_fault_happens() {
     }
 }
 
-/// A standby becomes root after the time for beacons. A host rejoins a mesh with the rows of a star.
+/// A standby becomes root after the time for beacons. A host rejoins a mesh or a star with old rows.
 #[test]
 fn idle_vms_are_reached_after_late_changes_of_a_role() {
-    for seed in [1798686620285424, 1798686722126373, 1798687098327981] {
+    for seed in [1798686620285424, 1798686722126373, 1798687098327981, 1798690636964387] {
         assert_kept(&run(seed, &Options::default()));
     }
 }

@@ -55,9 +55,8 @@ pub fn of(
         Due::WhenReported { down_since } => down_since,
         Due::At(_) | Due::Done => return None,
     };
-    let both_paths = |host, left| {
-        paths.outdated_ports(network, host, left).into_iter().map(|(host, peer)| (host, Job::Flush(peer)))
-    };
+    let flush = |(host, peer)| (host, Job::Flush(peer));
+    let both_paths = |host, left| paths.outdated_ports(network, host, left).into_iter().map(flush);
     Some(match cause {
         Cause::UplinkChanged { host, left } => both_paths(host, left).collect(),
         Cause::TunnelReturned { above, below } => {
@@ -69,6 +68,9 @@ pub fn of(
                 jobs.extend(both_paths(below, left));
             }
             jobs
+        }
+        Cause::Miswired { host, peer } => {
+            paths.ports_around(network, host, peer).into_iter().map(flush).collect()
         }
         Cause::VmLeft(host) | Cause::VmLeftAgain(host) => {
             // A host that does not answer gets its job when it returns.

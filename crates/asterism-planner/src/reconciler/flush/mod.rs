@@ -55,7 +55,7 @@ struct Queued {
 impl Flushes {
     pub fn observe(&mut self, state: &NetworkState, lanes: &mut Lanes, seen @ Seen { host, .. }: Seen<'_>) {
         let left = self.paths.observe(state, seen);
-        for (trigger, due) in triggers::events(state, seen, left) {
+        for (trigger, due) in triggers::events(state, lanes, seen, left) {
             self.schedule(trigger, due);
         }
         if seen.picture.lags {

@@ -84,6 +84,17 @@ impl Paths {
         downlinks.chain(new.iter().copied().skip(usize::from(!last.has_kept_port))).collect()
     }
 
+    /// The ports at both ends of a tunnel, and of each hop from there to the root. There are none if the
+    /// tunnel has become the host's uplink, since frames then keep their way.
+    pub fn ports_around(&self, network: NetworkId, host: HostId, peer: HostId) -> Vec<(HostId, HostId)> {
+        let uplink = |host| self.uplink(network, host).and_then(|last| last.peer);
+        if uplink(host) == Some(peer) {
+            return Vec::new();
+        }
+        let hops = [host, peer].into_iter().flat_map(|end| self.hops(network, end, uplink(end)));
+        hops.chain([(host, peer)]).flat_map(|(one, other)| [(one, other), (other, one)]).collect()
+    }
+
     /// The path to the root that begins with this uplink. Pictures of different ages may show a loop.
     fn hops(&self, network: NetworkId, mut lower: HostId, mut next: Uplink) -> Vec<(HostId, HostId)> {
         let mut hops = Vec::new();

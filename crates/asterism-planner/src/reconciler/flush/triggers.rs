@@ -1,14 +1,20 @@
 //! The causes of flushes, and how a host's pictures show them.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use asterism_model::{BfdState, HostId, NetworkId, NetworkState, ObservedPort, Topology, Vni};
+use asterism_model::{BfdState, HostId, NetworkId, NetworkState, ObservedBridge, ObservedPort, Shared, Vni};
 
 use super::paths::Uplink;
 use crate::{
     Picture, Tick,
     evidence::View,
-    reconciler::{base::Wait, hosts::Seen},
+    reconciler::{
+        base::Wait,
+        hosts::{Lanes, Seen},
+    },
     timing,
 };
 
@@ -26,6 +32,9 @@ pub enum Cause {
     /// The tunnel was down, so the host above may have missed an announcement from below. It flushes the port
     /// that no longer leads there. A restarted switch knows no VM, and announces nothing.
     TunnelReturned { above: HostId, below: HostId },
+    /// A host that had missed changes no longer forwards over this tunnel as it did. The tunnel was part of
+    /// no known [path](super::paths), so both its ends and their paths are flushed.
+    Miswired { host: HostId, peer: HostId },
     /// A VM has left this host of a mesh, which forwards nothing. All others flush their port to it, since
     /// the hypervisor's announcement may be missing. If the host has failed, any VM that starts may be from
     /// there.
@@ -74,6 +83,7 @@ impl Cause {
         match self {
             Self::UplinkChanged { host, .. }
             | Self::TunnelReturned { above: host, .. }
+            | Self::Miswired { host, .. }
             | Self::VmLeft(host)
             | Self::VmLeftAgain(host)
             | Self::TemporaryVni(host, _)
@@ -106,6 +116,7 @@ impl Cause {
             Self::TemporaryVni(..) | Self::Unreported { .. } => vec![(self, Due::Done)],
             Self::UplinkChanged { .. }
             | Self::TunnelReturned { .. }
+            | Self::Miswired { .. }
             | Self::VmLeftAgain(_)
             | Self::IdleVms
             | Self::BeaconRuns(_) => Vec::new(),
@@ -116,6 +127,7 @@ impl Cause {
         let what = match self {
             Self::UplinkChanged { .. } => "a flush of MAC addresses, since an uplink has changed",
             Self::TunnelReturned { .. } => "a flush of MAC addresses, since a tunnel was down",
+            Self::Miswired { .. } => "a flush of MAC addresses, since a host had outdated tunnels",
             Self::VmLeft(_) | Self::VmLeftAgain(_) => "a flush of MAC addresses, since a VM has moved",
             Self::TemporaryVni(..) => "a flush of MAC addresses, since the network's shape has changed",
             Self::Unreported { .. } => "its switch to report the state of a tunnel",
@@ -129,6 +141,7 @@ impl Cause {
 /// The causes in the difference between two pictures.
 pub fn events(
     state: &NetworkState,
+    lanes: &Lanes,
     seen @ Seen { host, picture, now, .. }: Seen<'_>,
     left_uplinks: Vec<(NetworkId, Uplink)>,
 ) -> Vec<(Trigger, Due)> {
@@ -154,8 +167,24 @@ pub fn events(
         let due = Due::WhenReported { down_since: down.since };
         add(down.network, Cause::TunnelReturned { above: host, below: down.peer }, due);
     }
-    for (network, left) in left_by_vms(state, host, before, picture) {
-        add(network, Cause::VmLeft(left), Due::At(now));
+    for (row, earlier) in &before.bridges {
+        // The bridge is gone if the host has rebooted.
+        let bridge = picture.bridges.get(row);
+        let has_changed = !bridge.is_some_and(|bridge| bridge.is_one_with(earlier));
+        let Some(network) = earlier.network.filter(|_| has_changed) else { continue };
+        let Some(topology) = state.topologies().get(&network) else { continue };
+        let [before, after] = [before, picture].map(|picture| View { picture, network });
+        // The new key of a conversion flushes all ports.
+        if topology.temporary_vni.is_none() {
+            for peer in miswired_peers(state, lanes, host, topology.is_mesh(), before, after) {
+                add(network, Cause::Miswired { host, peer }, Due::At(now + timing::RELEARNING));
+            }
+        }
+        if topology.is_mesh() {
+            for left in left_by_vms(host, earlier, bridge, after) {
+                add(network, Cause::VmLeft(left), Due::At(now));
+            }
+        }
     }
     found
 }
@@ -208,36 +237,50 @@ fn new_path<'a>(before: View<'a>, after: View<'a>) -> Option<Duration> {
     Some(timing::doubled(timing::RELEARNING, doublings.into()))
 }
 
-/// The hosts of meshes that a VM may have left.
-fn left_by_vms(
+/// The peers to which a host has stopped forwarding against the network's shape. In stars, the far end of a
+/// downlink must be an uplink. A mesh has no downlinks, and a host with one relays to all its peers.
+fn miswired_peers(
     state: &NetworkState,
+    lanes: &Lanes,
     host: HostId,
-    before: &Picture,
-    after: &Picture,
-) -> Vec<(NetworkId, HostId)> {
+    is_mesh: bool,
+    before: View<'_>,
+    after: View<'_>,
+) -> Vec<HostId> {
+    let is_downlink = |(_, port): &(_, &ObservedPort)| port.is_protected == Some(false) && !port.is_blocked;
+    let [then, now] = [before, after].map(|view| {
+        let downlinks = view.picture.ports_of(view.network).filter(is_downlink);
+        let peers = downlinks.flat_map(|(_, port)| view.members(port));
+        BTreeSet::from_iter(peers.filter(|peer| is_mesh || view.lives(*peer)))
+    });
+    let mut peers = Vec::from_iter(then.difference(&now).copied());
+    if is_mesh && !peers.is_empty() {
+        peers = before.peers().collect();
+    }
+    let far_view = |peer| lanes.view(before.network, peer);
+    // An old tunnel may be named after a removed host, whose address another one has now.
+    if peers.iter().any(|peer| !state.hosts().contains_key(peer)) {
+        let unnamed = state.hosts().keys().filter(|peer| before.link(**peer).is_none());
+        peers.extend(unnamed.filter(|peer| far_view(**peer).is_some_and(|view| view.lives(host))));
+    }
+    let far_end = |peer| far_view(peer)?.port_to(host);
+    peers.retain(|peer| is_mesh || far_end(*peer).as_ref().is_some_and(is_downlink));
+    peers
+}
+
+/// The hosts of a mesh that a VM may have left.
+fn left_by_vms(
+    host: HostId,
+    earlier: &ObservedBridge,
+    bridge: Option<&Shared<ObservedBridge>>,
+    after: View<'_>,
+) -> Vec<HostId> {
     let mut left = Vec::new();
-    for (uuid, earlier) in &before.bridges {
-        // The bridge is gone if the host has rebooted.
-        let bridge = after.bridges.get(uuid);
-        if bridge.is_some_and(|bridge| bridge.is_one_with(earlier)) {
-            continue;
-        }
-        let is_mesh = |network: &NetworkId| state.topologies().get(network).is_some_and(Topology::is_mesh);
-        let Some(network) = earlier.network.filter(is_mesh) else { continue };
-        // A center that has missed the conversion relays frames, so others expect those VMs behind it.
-        let relays = |port: &ObservedPort| port.is_protected == Some(false) && !port.is_blocked;
-        let has_stopped_relaying = state.topologies()[&network].temporary_vni.is_none()
-            && earlier.ports.values().any(relays)
-            && !bridge.is_some_and(|bridge| bridge.ports.values().any(relays));
-        if has_stopped_relaying
-            || earlier.guests.keys().any(|name| bridge.is_none_or(|bridge| !bridge.guests.contains_key(name)))
-        {
-            left.push((network, host));
-        }
-        if bridge.is_some_and(|bridge| bridge.guests.keys().any(|name| !earlier.guests.contains_key(name))) {
-            let failed = after.tunnels().of(network).filter(|tunnel| tunnel.is_down());
-            left.extend(failed.map(|tunnel| (network, tunnel.peer)));
-        }
+    if earlier.guests.keys().any(|name| bridge.is_none_or(|bridge| !bridge.guests.contains_key(name))) {
+        left.push(host);
+    }
+    if bridge.is_some_and(|bridge| bridge.guests.keys().any(|name| !earlier.guests.contains_key(name))) {
+        left.extend(after.tunnels().filter(|tunnel| tunnel.is_down()).map(|tunnel| tunnel.peer));
     }
     left
 }

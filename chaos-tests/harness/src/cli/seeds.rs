@@ -14,7 +14,7 @@ pub struct SeedArguments {
     #[arg(long, default_value_t = 2)]
     pub jobs: usize,
     /// Inject only the faults at these positions in the plan, as printed for a shrunk failure.
-    #[arg(long, value_delimiter = ',')]
+    #[arg(long, value_delimiter = ',', num_args = 0..=1)]
     pub only: Option<Vec<usize>>,
     /// Print the full trace.
     #[arg(long)]

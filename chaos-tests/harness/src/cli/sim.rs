@@ -68,8 +68,7 @@ impl SimArguments {
         for (option, value) in numbers.iter().filter_map(|(option, value)| Some((option, (*value)?))) {
             words.push_str(&format!(" --{option} {value}"));
         }
-        if let Some(kinds) = self.faults.as_ref().filter(|kinds| kinds.iter().any(|kinds| kinds.0.is_some()))
-        {
+        if let Some(kinds) = &self.faults {
             let names: Vec<&str> =
                 kinds.iter().map(|kinds| kinds.0.map_or("none", FaultKind::name)).collect();
             words.push_str(&format!(" --faults {}", names.join(",")));
@@ -182,7 +181,5 @@ fn print_failure(
     for fault in &shrunk.plan {
         writeln!(out, "    {fault}")?;
     }
-    let only =
-        if places.is_empty() { " --faults none".to_owned() } else { format!(" --only {}", places.join(",")) };
-    writeln!(out, "  reproduce: asterism-chaos sim --seed {seed}{again}{only} --trace")
+    writeln!(out, "  reproduce: asterism-chaos sim --seed {seed}{again} --only {} --trace", places.join(","))
 }

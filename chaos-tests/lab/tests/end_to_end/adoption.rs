@@ -128,7 +128,8 @@ fn a_network_of_xen_orchestra_is_adopted_and_released_under_traffic() {
 
         // The pools get our CA, since their hosts listen for controllers: then all hosts can be seen.
         let adopt = ["adopt", "--pool", "p1", "--pool", "p2"];
-        eprintln!("{}", stage::wait_for_output(&lab, &adopt.join(" "), 0, "adopted as")?);
+        stage::wait_for_text(&lab, &adopt.join(" "), "adopted as")?;
+        eprintln!("{}", lab.asterctl_ok(&adopt)?);
         let checked = lab.asterctl(&["pool", "check", "p1"])?.stdout;
         assert!(checked.contains("1 network of Xen Orchestra"), "{checked}");
         let alone = lab.asterctl(&["adopt", "--pool", "p1", "--yes"])?;

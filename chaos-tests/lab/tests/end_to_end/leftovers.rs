@@ -74,7 +74,8 @@ fn a_vm_that_is_imported_in_another_pool_talks_once_its_network_spans_that_pool(
         let had = interfaces();
         assert_eq!(had.len(), 1);
         let expected = format!("VM {vm} has an interface on it: `asterctl network update {BLUE} --pool p1:");
-        stage::wait_for_output(&lab, "status", 0, &expected)?;
+        stage::wait_for_text(&lab, "status", &expected)?;
+        lab.asterctl_ok(&["status"])?;
 
         let attached = lab.attachment(1);
         lab.asterctl_ok(&["network", "update", BLUE, "--pool", &attached, "--wait", "verified"])?;

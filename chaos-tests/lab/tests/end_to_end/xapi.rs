@@ -287,7 +287,7 @@ fn a_vm_moves_within_its_pool_and_to_others() {
 }
 
 #[test]
-fn external_changes_are_repaired() {
+fn changes_by_others_are_repaired() {
     end_to_end!(|| {
         let lab = cluster(1)?;
         let probe = stage::probe(&lab)?;

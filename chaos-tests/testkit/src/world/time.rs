@@ -14,16 +14,16 @@ impl World {
         }
     }
 
-    /// Delivers everything, each kind in its turn.
+    /// Delivers everything, alternating between the kinds.
     pub fn deliver_all(&mut self) {
         self.deliver_until(|_| false);
     }
 
     fn deliver_until(&mut self, is_done: impl Fn(&NetworkState) -> bool) {
         // Far more than any of these worlds needs; what goes on for ever is a bug.
-        for turn in 0..20_000_usize {
+        for round in 0..20_000_usize {
             let all = self.deliverable();
-            match all.get(turn.checked_rem(all.len()).unwrap_or(0)) {
+            match all.get(round.checked_rem(all.len()).unwrap_or(0)) {
                 Some(next) if !is_done(self.state()) => self.deliver(*next),
                 Some(_) | None => return,
             }

@@ -104,8 +104,9 @@ impl<'a> Serving<'a> {
                 }
                 Some(finished) = self.work.join_next() => match finished {
                     Ok(finished) => self.finish(finished),
-                    // The task panicked. Its sender is dropped, so the caller gets an unknown outcome.
-                    Err(_) => Ok(()),
+                    Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+                    // The runtime shuts down.
+                    Err(_) => return Err(Dropped),
                 },
                 () = passed(self.settled_at) => {
                     self.settled_at = None;

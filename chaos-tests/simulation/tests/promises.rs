@@ -48,10 +48,11 @@ fn these_seeds_keep_every_promise_and_every_fault_happens() {
     }
 }
 
-/// A standby becomes root after the time for beacons. A host rejoins a mesh or a star with old rows.
+/// A standby becomes root after the time for beacons. A host rejoins a mesh or a star with old rows. A center
+/// becomes root just after a host below it has switched.
 #[test]
 fn idle_vms_are_reached_after_late_changes_of_a_role() {
-    for seed in [1798686620285424, 1798686722126373, 1798687098327981, 1798690636964387] {
+    for seed in [1798686620285424, 1798686722126373, 1798687098327981, 1798690636964387, 1798692320620663] {
         assert_kept(&run(seed, &Options::default()));
     }
 }

@@ -1,8 +1,8 @@
 //! When a host takes another uplink, switches still expect the VMs at and below it on the old path. This
 //! follows the uplinks that hosts really use, and finds the ports of both paths.
 //!
-//! Each change counts, whether a bond or the leader made it. So changes that overlap need no rule of their
-//! own: the part of an old path that has moved meanwhile is flushed for the host that moved it.
+//! Each change counts, whether a bond or the leader made it. So if changes overlap, the part of an old path
+//! that has moved meanwhile is flushed for the host that moved it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -81,7 +81,13 @@ impl Paths {
         // The port to a host that has become the root is removed or reversed, which flushes it.
         let old = self.hops(network, host, left).into_iter().skip(usize::from(new.is_empty()));
         let downlinks = old.filter(|hop| !new.contains(hop)).map(|(lower, upper)| (upper, lower));
-        downlinks.chain(new.iter().copied().skip(usize::from(!last.has_kept_port))).collect()
+        let uplinks = new.iter().copied().skip(usize::from(!last.has_kept_port));
+        // An uplink that was reversed meanwhile may have learned the old path after that.
+        let former_uplinks = new.iter().filter_map(|&(lower, upper)| {
+            let former = self.uplink(network, upper).filter(|above| above.since > last.since)?.before??;
+            (former != lower).then_some((upper, former))
+        });
+        downlinks.chain(uplinks).chain(former_uplinks).collect()
     }
 
     /// The ports at both ends of a tunnel, and of each hop from there to the root. There are none if the

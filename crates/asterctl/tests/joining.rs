@@ -3,8 +3,10 @@
 use std::{
     collections::BTreeMap,
     fs::{self, File},
+    net::{Ipv4Addr, TcpListener},
     path::Path,
     process::{Child, Command},
+    sync::atomic::{AtomicU16, Ordering},
 };
 
 use asterism_client::join;
@@ -23,8 +25,7 @@ struct Machines {
 impl Machines {
     /// Starts `c1`, and returns the tokens for `c2`, `c3` and the admin.
     async fn init(has_fake_clock: bool) -> (Self, [String; 3]) {
-        let (dir, addresses) =
-            (tempfile::tempdir().unwrap(), ports::free(5).iter().map(ToString::to_string).collect());
+        let (dir, addresses) = (tempfile::tempdir().unwrap(), addresses(5));
         let mut all = Self { dir, addresses, processes: BTreeMap::new(), has_fake_clock };
         all.ok("echo +0 >clock");
         let output =
@@ -96,6 +97,17 @@ impl Machines {
     fn invite(&self, verb: &str) -> String {
         self.ok(&format!("asterctl member {verb} 4={} --token 2>&- | cut -d' ' -f2-", self.addresses[3]))
     }
+}
+
+/// These controllers listen on all addresses. So their ports are below those that the kernel assigns, which
+/// any connection of another test might get meanwhile.
+fn addresses(count: usize) -> Vec<String> {
+    static USED: AtomicU16 = AtomicU16::new(0);
+    let own = ports::free(1)[0].ip();
+    let first = 20_000 + 100 * u16::try_from(std::process::id() % 100).unwrap();
+    let ports = std::iter::repeat_with(|| first + USED.fetch_add(1, Ordering::Relaxed));
+    let free = ports.filter(|port| TcpListener::bind((Ipv4Addr::UNSPECIFIED, *port)).is_ok());
+    free.take(count).map(|port| format!("{own}:{port}")).collect()
 }
 
 fn kill(mut process: Child) {

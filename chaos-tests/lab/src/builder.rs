@@ -19,6 +19,7 @@ use crate::{
     parallel,
     pki::{Authority, Identity, Keys},
     sandbox,
+    sites::Sites,
     xapi::XapiPool,
 };
 
@@ -157,6 +158,7 @@ impl LabBuilder {
             intruder,
             control: Default::default(),
             vlan: None,
+            sites: Sites::new(),
         })
     }
 

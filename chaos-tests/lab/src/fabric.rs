@@ -21,18 +21,18 @@ pub enum Underlay {
     /// OVSDB and controllers: 10.10.0.0/16.
     Management,
     /// The VLANs of gateways; see [`crate::Lab::add_vlan`].
-    Site,
+    Vlan,
 }
 
 impl Underlay {
     /// Those that every host has.
     pub const BOTH: [Self; 2] = [Self::Transport, Self::Management];
 
-    fn bridge(self) -> &'static str {
+    pub(crate) fn bridge(self) -> &'static str {
         match self {
             Self::Transport => "transport",
             Self::Management => "mgmt",
-            Self::Site => "site",
+            Self::Vlan => "site",
         }
     }
 
@@ -41,7 +41,7 @@ impl Underlay {
         match self {
             Self::Transport => 't',
             Self::Management => 'm',
-            Self::Site => 's',
+            Self::Vlan => 's',
         }
     }
 }
@@ -51,7 +51,7 @@ impl fmt::Display for Underlay {
         f.write_str(match self {
             Self::Transport => "transport",
             Self::Management => "management",
-            Self::Site => "vlan",
+            Self::Vlan => "vlan",
         })
     }
 }
@@ -105,15 +105,8 @@ impl Fabric {
     /// When the namespace or the bridges cannot be created.
     pub fn build() -> Result<Self> {
         let netns = Netns::create("fabric")?;
-        let lines: String = [Underlay::Transport, Underlay::Management, Underlay::Site]
-            .map(|underlay| {
-                let bridge = underlay.bridge();
-                // Frames flow at once, and every multicast is flooded, as by a plain switch.
-                format!(
-                    "link add {bridge} type bridge forward_delay 0 stp_state 0 mcast_snooping 0\n\
-                     link set {bridge} up\n"
-                )
-            })
+        let lines: String = [Underlay::Transport, Underlay::Management, Underlay::Vlan]
+            .map(|underlay| add_bridge(underlay.bridge()))
             .concat();
         netns.ip("creating the underlay bridges", lines)?;
         Ok(Self { netns, losses: BTreeSet::new() })
@@ -214,8 +207,15 @@ impl Fabric {
     }
 }
 
+/// The lines of `ip` for a bridge on which frames flow at once, and which floods every multicast.
+pub(crate) fn add_bridge(bridge: &str) -> String {
+    format!(
+        "link add {bridge} type bridge forward_delay 0 stp_state 0 mcast_snooping 0\nlink set {bridge} up\n"
+    )
+}
+
 /// Name of the fabric's end of a node's cable; at most 15 bytes, as Linux allows.
-fn port(node: &str, underlay: Underlay) -> String {
+pub(crate) fn port(node: &str, underlay: Underlay) -> String {
     format!("{node}{}", underlay.letter())
 }
 

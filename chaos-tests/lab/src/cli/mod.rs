@@ -8,6 +8,7 @@ mod scale;
 mod scenario;
 mod server;
 mod shapes;
+mod site;
 mod up;
 mod upgrade;
 mod web;
@@ -37,6 +38,7 @@ Then, from another terminal:
   asterism-lab exec p1/h1 -- ovs-vsctl show
   asterism-lab exec v1 -- ping -c 3 192.168.7.2
   asterism-lab cut p1/h1 --link transport             disconnect a link; `restore` reconnects it
+  asterism-lab site move 2 p2 c2                      make a second site; `site set` slows its links
   asterism-lab kill c1                                kill a controller; `start c1` restarts it
   asterism-lab reboot p1/h1                           reboot a host with an empty OVSDB
   asterism-lab demo                                   run the demo

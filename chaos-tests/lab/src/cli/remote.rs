@@ -4,10 +4,14 @@
 use std::process::ExitCode;
 
 use anyhow::{Context, Result};
+use asterism_lab::Underlay;
 use clap::{Args, Subcommand, ValueEnum};
 use serde::{Deserialize, Serialize};
 
-use super::wire::{self, Answer, Request};
+use super::{
+    site::{self, SiteCommand},
+    wire::{self, Answer, Request},
+};
 
 /// Sends the request and prints the answer.
 #[expect(clippy::print_stdout, reason = "this is the command's output")]
@@ -25,6 +29,9 @@ pub(crate) enum Action {
     /// Add or move VMs
     #[command(subcommand)]
     Vm(VmCommand),
+    /// Place nodes at sites; delay, limit or cut the links between sites
+    #[command(subcommand, after_help = site::EXAMPLES)]
+    Site(SiteCommand),
     /// Probe pairs of VMs and report packet loss and gaps
     Probe(ProbeCommand),
     /// Disconnect a link of a host (both ends go down), or isolate a controller
@@ -76,6 +83,17 @@ pub(crate) enum Link {
     Management,
     Vlan,
     Both,
+}
+
+impl Link {
+    pub(super) fn underlays(self) -> &'static [Underlay] {
+        match self {
+            Self::Transport => &[Underlay::Transport],
+            Self::Management => &[Underlay::Management],
+            Self::Vlan => &[Underlay::Vlan],
+            Self::Both => &Underlay::BOTH,
+        }
+    }
 }
 
 #[derive(Debug, Args, Serialize, Deserialize)]

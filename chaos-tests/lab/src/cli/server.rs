@@ -10,13 +10,11 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail};
-use asterism_lab::{
-    BridgeRef, Controller, Daemons, HostName, Lab, LabError, Underlay, VmSpec, probe::ProbePlan, wait,
-};
+use asterism_lab::{BridgeRef, Controller, Daemons, HostName, Lab, LabError, VmSpec, probe::ProbePlan, wait};
 use nix::sys::socket::{getsockopt, sockopt::PeerCredentials};
 
 use super::{
-    remote::{Action, Cable, Link, Node, ProbeCommand, VmCommand},
+    remote::{Action, Cable, Node, ProbeCommand, VmCommand},
     wire::{self, Answer, Location, Request},
 };
 
@@ -89,6 +87,7 @@ impl Server {
                 self.lab().move_vm(&name, host.parse()?)?;
                 format!("{name} is on {host}")
             }
+            Action::Site(command) => command.run(&mut self.lab())?,
             Action::Probe(probe) => self.probe(probe)?,
             Action::Cut(cable) => self.cable(cable, true)?,
             Action::Restore(cable) => self.cable(cable, false)?,
@@ -155,6 +154,7 @@ impl Server {
             let state = format!("{:?}", controller.state());
             writeln!(text, "c{:<11} {state:<10} {}", controller.node(), controller.endpoint())?;
         }
+        writeln!(text, "\n{}", lab.describe_sites().join("\n"))?;
         Ok(text.trim_end().to_owned())
     }
 
@@ -204,12 +204,7 @@ impl Server {
     }
 
     fn cable(&self, Cable { node, link }: Cable, pulled: bool) -> Result<String> {
-        let underlays: &[Underlay] = match link {
-            Link::Transport => &[Underlay::Transport],
-            Link::Management => &[Underlay::Management],
-            Link::Vlan => &[Underlay::Site],
-            Link::Both => &Underlay::BOTH,
-        };
+        let underlays = link.underlays();
         let mut lab = self.lab();
         match (controller_number(&node), pulled) {
             (Some(number), true) => lab.isolate_controller(number)?,

@@ -120,7 +120,7 @@ impl Host {
     pub(crate) fn join_site(&self, fabric: &Fabric) -> Result<()> {
         fabric.plug(
             &self.netns,
-            Underlay::Site,
+            Underlay::Vlan,
             SITE_NIC,
             Ipv4Addr::new(10, 30, self.name.pool, self.name.host),
         )?;

@@ -29,6 +29,7 @@ use crate::{
     netns::Netns,
     operator::Operator,
     pki::Authority,
+    sites::Sites,
     tool::{Output, Tool},
     vm::Vm,
     xapi::XapiPool,
@@ -57,6 +58,7 @@ pub struct Lab {
     /// Built for the first probes that need it.
     pub(crate) control: OnceLock<ControlPair>,
     pub(crate) vlan: Option<vlan::Vlan>,
+    pub(crate) sites: Sites,
 }
 
 /// How the OVSDBs of hosts listen.
@@ -177,6 +179,7 @@ impl Lab {
         let listen = self.listen.of(name)?;
         let host = Host::build(name, &self.fabric, &self.dir.join(name.flat()), listen)?;
         self.hosts.insert(name, host);
+        self.join_site_of_pool(name)?;
         introduce_all(&mut self.hosts)?;
         if let Some(xapi) = self.xapi.get(&pool) {
             xapi.begin_join(self.host(name)?)?;
@@ -200,7 +203,9 @@ impl Lab {
     pub fn add_mute_host(&mut self, pool: u8) -> Result<&MuteHost> {
         let name = self.free_name(pool)?;
         let mute = MuteHost::build(name, &self.fabric)?;
-        Ok(self.mutes.entry(name).or_insert(mute))
+        self.mutes.insert(name, mute);
+        self.join_site_of_pool(name)?;
+        Ok(&self.mutes[&name])
     }
 
     // Controllers.
@@ -325,7 +330,7 @@ impl Listening {
     }
 }
 
-fn unknown<T: ToString>(
+pub(crate) fn unknown<T: ToString>(
     kind: &'static str,
     name: impl ToString,
     known: impl IntoIterator<Item = T>,

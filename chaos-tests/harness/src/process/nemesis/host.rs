@@ -130,10 +130,10 @@ fn cut_vlan(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let host =
         target!(rng.pick(&hosts).ok_or_else(|| "all hosts with the VLAN already have a fault".to_owned()));
     world.record.begin(Effect::LinkDown(host));
-    world.lab.cut(host, Underlay::Site)?;
+    world.lab.cut(host, Underlay::Vlan)?;
     let heal = move |world: &mut World| {
         world.record.end(Effect::LinkDown(host));
-        world.lab.fabric().put_back(&host.flat(), Underlay::Site)
+        world.lab.fabric().put_back(&host.flat(), Underlay::Vlan)
     };
     Ok(Installed::of_host(host, format!("{host} lost the VLAN"), heal))
 }

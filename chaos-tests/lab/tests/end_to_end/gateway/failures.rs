@@ -94,11 +94,11 @@ fn exclusive_silent_vms_stay_reachable_through_drains_lost_links_and_partitions(
         lab.ctl(&format!("host undrain {root}"))?;
 
         let [root, standby, _] =
-            measure(&mut lab, "link lost", LINK_LOSS, &|lab, [root, ..]| lab.cut(root, Underlay::Site))?;
+            measure(&mut lab, "link lost", LINK_LOSS, &|lab, [root, ..]| lab.cut(root, Underlay::Vlan))?;
         assert_eq!(lab.star_centers(BLUE)?["p1"], standby);
         let refused = lab.ctl(&format!("network move-center blue --to {root}")).unwrap_err().chain();
         assert!(refused.contains("no carrier"), "{refused}");
-        lab.restore(root, Underlay::Site)?;
+        lab.restore(root, Underlay::Vlan)?;
 
         let [root, standby, _] =
             measure(&mut lab, "root and standby partitioned", FAILOVER + REVALIDATION, &|lab,

@@ -57,10 +57,10 @@ fn a_gateway_needs_consent_is_shown_everywhere_and_leaves_nothing_behind() {
         wait::pause(CALM);
         assert_eq!(lab.stray_frames()?, 0);
 
-        [root, standby, leaf].into_iter().try_for_each(|host| lab.cut(host, Underlay::Site))?;
+        [root, standby, leaf].into_iter().try_for_each(|host| lab.cut(host, Underlay::Vlan))?;
         wait_for_output(&lab, &trace, 9, "have no carrier")?;
         wait_for_output(&lab, &format!("trace {FAR} {leaf}"), 0, "no problem")?;
-        [root, standby, leaf].into_iter().try_for_each(|host| lab.restore(host, Underlay::Site))?;
+        [root, standby, leaf].into_iter().try_for_each(|host| lab.restore(host, Underlay::Vlan))?;
         settle(&lab, &probe)?;
 
         lab.ctl("network update blue --no-gateway --wait verified")?;

@@ -21,7 +21,6 @@ const OURS: &[(&str, &[&str])] = &[
     ("asterism-api", &["asterism-model", "asterism-pki"]),
     ("asterism-client", &["asterism-api", "asterism-file", "asterism-model", "asterism-pki"]),
     ("asterism-http", &["asterism-api", "asterism-model", "asterism-client"]),
-    ("base2histogram", &[]),
     ("asterism-xapi-sim", &[]),
     ("asterism-simulation", &["asterism-model", "asterism-planner", TESTKIT]),
     (

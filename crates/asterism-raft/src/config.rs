@@ -125,7 +125,7 @@ impl ReplicaConfig {
             // A follower that lost entries is refused before openraft learns of it, unless its version
             // reports no history. Then the leader sends them again, instead of panicking.
             allow_log_reversion: Some(true),
-            backoff: BACKOFF.to_owned(),
+            backoff: Some(BACKOFF.to_owned()),
             ..openraft::Config::default()
         };
         config.validate().map_err(|error| invalid("timing", &error.to_string(), "longer intervals"))

@@ -64,7 +64,8 @@ pub mod parts {
         log::{LogStore, RecordError},
         machine::{SnapshotData, SnapshotError, Snapshots, StateMachine, read_snapshot},
         net::{
-            Addresses, Clearance, Clock, Description, LocalNode, LossReport, Misdirected, Question, Sender,
+            Addresses, Appended, Clearance, Clock, Description, LocalNode, LossReport, Misdirected, Question,
+            Sender,
         },
         proto::Envelope,
         types::{

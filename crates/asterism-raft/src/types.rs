@@ -17,12 +17,12 @@ pub type LeaderId = leader_id_std::LeaderId<u64, u64>;
 pub type CommittedLeaderId = leader_id_std::CommittedLeaderId<u64>;
 pub type Vote = openraft::Vote<LeaderId>;
 pub type LogId = openraft::LogId<CommittedLeaderId>;
-pub type Payload = openraft::EntryPayload<Proposal, u64, Address>;
+pub type Payload = openraft::EntryPayload<Proposal, Membership>;
 pub type Entry = openraft::Entry<CommittedLeaderId, Payload>;
 pub type Membership = openraft::Membership<u64, Address>;
-pub type StoredMembership = openraft::StoredMembership<CommittedLeaderId, u64, Address>;
-pub type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, Address, crate::machine::SnapshotData>;
-pub type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId, u64, Address>;
+pub type StoredMembership = openraft::StoredMembership<CommittedLeaderId, Membership>;
+pub type Snapshot = openraft::Snapshot<CommittedLeaderId, Membership, crate::machine::SnapshotData>;
+pub type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId, Membership>;
 
 /// The types of a replica on the runtime `R`.
 pub struct Types<R>(PhantomData<fn() -> R>);
@@ -38,6 +38,8 @@ impl<R: AsyncRuntime> RaftTypeConfig for Types<R> {
     type Term = u64;
     type LeaderId = LeaderId;
     type Vote = Vote;
+    type Membership = Membership;
+    type MembershipEdit = openraft::ChangeMembers<u64, Address>;
     type Payload = Payload;
     type Entry = Entry;
     type AsyncRuntime = R;

@@ -11,11 +11,11 @@ use std::{
 use asterism_model::{DirectoryId, NodeId};
 use asterism_raft::Timing;
 use asterism_raft::parts::{
-    Addresses, Blocking, CommittedLeaderId, Entry, Envelope, Failure, Identity, LocalNode, LogId, LogStore,
-    LossReport, Misdirected, Payload, Position, SimLog, SimSnapshots, Snapshots, StateMachine, TokioTypes,
-    Vote,
+    Addresses, Appended, Blocking, CommittedLeaderId, Entry, Envelope, Failure, Identity, LocalNode, LogId,
+    LogStore, LossReport, Misdirected, Payload, Position, SimLog, SimSnapshots, Snapshots, StateMachine,
+    TokioTypes, Vote,
 };
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::AppendEntriesRequest;
 
 const LATELY: Duration = Duration::from_secs(10);
 
@@ -159,11 +159,11 @@ async fn a_member_that_denies_an_acknowledged_entry_is_refused_even_without_a_hi
     let (leader, follower) = (start(1, &disks[0], &now).await, start(2, &disks[1], &now).await);
     leader.accepts(&follower).await.unwrap();
     let request = AppendEntriesRequest { prev_log_id: Some(id(5)), ..heartbeat(1, 1) };
-    leader.local_node.appended(NodeId(2), &request, &AppendEntriesResponse::Success).unwrap();
+    leader.local_node.appended(NodeId(2), &request, Appended::Success).unwrap().unwrap();
     let of_first_release = Envelope { history: None, ..follower.local_node.write(NodeId(1), &()).unwrap() };
     leader.local_node.check(&of_first_release).expect("a downgrade is no loss");
 
-    let denied = leader.local_node.appended(NodeId(2), &request, &AppendEntriesResponse::Conflict);
+    let denied = leader.local_node.appended(NodeId(2), &request, Appended::Conflict);
     assert!(denied.is_err(), "openraft must not get the answer");
     assert!(matches!(leader.local_node.check(&of_first_release), Err(Misdirected::Lost { .. })));
 }
@@ -196,7 +196,7 @@ async fn a_second_leader_of_one_term_stops_only_a_replica_without_a_majority() {
         local_node.gate.grant();
         log.save_vote(&own).await.unwrap();
         if is_led {
-            local_node.note_entries(NodeId(3), None, &AppendEntriesResponse::<TokioTypes>::Success);
+            local_node.note_entries(NodeId(3), None, Appended::Success);
         }
         local_node.examine_entries(NodeId(2), 3, &heartbeat(3, 2)).unwrap();
         assert_eq!(local_node.require_clearance().is_ok(), takes_part, "{own}, led: {is_led}");
@@ -210,7 +210,7 @@ async fn a_follower_counts_as_led_until_an_election_could_have_ended() {
         let now = Arc::default();
         let Started { local_node, .. } = start_with(timing, 1, &Arc::default(), &now).await;
         local_node.gate.grant();
-        local_node.note_entries(NodeId(3), None, &AppendEntriesResponse::<TokioTypes>::Success);
+        local_node.note_entries(NodeId(3), None, Appended::Success);
         now.store(ends_ms - 1, Ordering::SeqCst);
         assert_eq!(local_node.leader(), Some(NodeId(3)));
         now.store(ends_ms, Ordering::SeqCst);

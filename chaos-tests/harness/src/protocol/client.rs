@@ -8,10 +8,9 @@ use openraft::{
     AsyncRuntime as _, ReadPolicy,
     errors::{ClientWriteError, RaftError},
 };
-use openraft_rt_sim::SimRuntime;
 use tokio::sync::watch;
 
-use super::{Breakage, cluster::Cluster, recorder::Recorder};
+use super::{Breakage, cluster::Cluster, recorder::Recorder, runtime::SimRuntime};
 use crate::{history::Done, sim::Rng};
 
 /// Timeout of one request.

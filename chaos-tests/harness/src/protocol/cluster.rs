@@ -12,9 +12,8 @@ use asterism_raft::{
     parts::{Proposal, StateMachine},
 };
 use openraft::{AsyncRuntime as _, async_runtime::watch::WatchReceiver as _};
-use openraft_rt_sim::SimRuntime;
 
-use super::{Raft, network::Links};
+use super::{Raft, network::Links, runtime::SimRuntime};
 use crate::sim::Rng;
 
 pub(super) struct Cluster {

@@ -9,9 +9,16 @@ use std::{collections::BTreeSet, time::Duration};
 use asterism_model::{Invitation, MemberChange, MemberRole, NetworkState, NodeId, Operation};
 use asterism_raft::Contents;
 use openraft::{AsyncRuntime as _, Instant as _};
-use openraft_rt_sim::{SimInstant, SimRuntime};
 
-use super::{TIMEOUT, cluster::write, network::Links, node::Node, peer::address, recorder::Recorder};
+use super::{
+    TIMEOUT,
+    cluster::write,
+    network::Links,
+    node::Node,
+    peer::address,
+    recorder::Recorder,
+    runtime::{SimInstant, SimRuntime},
+};
 use crate::sim::Rng;
 
 const STEP: Duration = Duration::from_millis(250);

@@ -14,9 +14,8 @@ use asterism_raft::parts::{
     Batch, Fault, Identity, LogDisk, SimLog, SimSnapshots, Slot, SnapshotDisk, SyncQueue,
 };
 use openraft::AsyncRuntime as _;
-use openraft_rt_sim::SimRuntime;
 
-use super::Breakage;
+use super::{Breakage, runtime::SimRuntime};
 use crate::sim::Rng;
 
 /// A machine's persistent storage, which survives reboots.

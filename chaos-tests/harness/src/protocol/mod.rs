@@ -22,6 +22,7 @@ mod node;
 mod options;
 mod peer;
 mod recorder;
+mod runtime;
 mod world;
 
 pub use faults::{Fault, FaultKind};
@@ -33,8 +34,8 @@ use std::{
 };
 
 use openraft::AsyncRuntime as _;
-use openraft_rt_sim::SimRuntime;
 
+use self::runtime::SimRuntime;
 use crate::sim::Rng;
 
 /// The types of a replica in virtual time.

@@ -18,14 +18,13 @@ use openraft::{
     errors::{RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable},
     network::RPCOption,
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
-        TransferLeaderResponse, VoteRequest, VoteResponse,
+        AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+        VoteRequest, VoteResponse,
     },
 };
-use openraft_rt_sim::SimRuntime;
 use tokio::sync::oneshot;
 
-use super::{Raft, Types, peer::Process};
+use super::{Raft, Types, peer::Process, runtime::SimRuntime};
 use crate::sim::Rng;
 
 /// As in production: a peer syncs its disk before it answers.
@@ -305,13 +304,12 @@ impl RaftNetworkV2<Types> for Client {
         &mut self,
         rpc: AppendEntriesRequest<Types>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
         let deadline = if rpc.entries.is_empty() { option.soft_ttl() } else { APPEND_DEADLINE };
         let sent = rpc.clone();
         let serve = move |peer: Process, from| async move { peer.append(from, sent).await };
         let answer = self.consult(RPCTypes::AppendEntries, deadline, serve).await?;
-        self.network.local_node.appended(NodeId(self.to), &rpc, &answer).map_err(unnoted)?;
-        Ok(answer)
+        self.network.local_node.appended(NodeId(self.to), &rpc, answer).map_err(unnoted)
     }
 
     async fn vote(

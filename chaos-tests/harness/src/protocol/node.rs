@@ -11,13 +11,13 @@ use asterism_raft::{
     },
 };
 use openraft::{Instant as _, async_runtime::watch::WatchReceiver as _};
-use openraft_rt_sim::SimInstant;
 
 use super::{
     Breakage, Raft,
     disk::{Mounted, Storage, SyncWorker},
     network::{BootId, Links, Network},
     peer::{Process, address, start_tasks},
+    runtime::SimInstant,
 };
 use crate::sim::Rng;
 

@@ -9,9 +9,11 @@ use asterism_raft::{
     parts::{Address, Description, Proposal, Question, Sender},
 };
 use openraft::AsyncRuntime as _;
-use openraft_rt_sim::SimRuntime;
 
-use super::network::{Network, Unanswered, refused};
+use super::{
+    network::{Network, Unanswered, refused},
+    runtime::SimRuntime,
+};
 
 /// How often silent members are asked, and how long they may take to answer.
 const SEARCH: Duration = Duration::from_secs(1);

@@ -3,9 +3,8 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use openraft::Instant as _;
-use openraft_rt_sim::SimInstant;
 
-use super::{Fault, Report, Violation};
+use super::{Fault, Report, Violation, runtime::SimInstant};
 use crate::{
     history::{History, Moment},
     sim::{Time, Trace},

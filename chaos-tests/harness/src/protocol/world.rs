@@ -12,7 +12,6 @@ use asterism_raft::{
     parts::{Address, Fault as DiskFault, Vote},
 };
 use openraft::{AsyncRuntime as _, Instant as _, ServerState, async_runtime::watch::WatchReceiver as _};
-use openraft_rt_sim::{SimInstant, SimRuntime};
 use tokio::sync::watch;
 
 use super::{
@@ -24,6 +23,7 @@ use super::{
     node::Node,
     peer::address,
     recorder::Recorder,
+    runtime::{SimInstant, SimRuntime},
 };
 use crate::sim::Rng;
 

@@ -9,11 +9,7 @@ use openraft::{
 };
 
 use super::{SnapshotBuilder, SnapshotData, Snapshots, StateMachine};
-use crate::types::{
-    Address, Answer, CommittedLeaderId, LogId, Payload, SnapshotMeta, StoredMembership, Types,
-};
-
-type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, Address, SnapshotData>;
+use crate::types::{Answer, LogId, Payload, Snapshot, SnapshotMeta, StoredMembership, Types};
 
 impl<R: AsyncRuntime> RaftStateMachine<Types<R>> for StateMachine {
     type SnapshotData = SnapshotData;

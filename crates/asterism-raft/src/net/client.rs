@@ -10,19 +10,19 @@ use openraft::{
     errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable},
     network::{RPCOption, stream_append_sequential},
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
-        TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+        AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+        VoteRequest, VoteResponse,
     },
 };
 
-use super::{CallError, CallErrorKind, Class, Links, Method, SnapshotHead, merging::merged};
+use super::{CallError, CallErrorKind, Class, Links, Method, SnapshotHead, merging::merged, wire::Ballot};
 use crate::{
     Peer,
     machine::SnapshotData,
     types::{Address, LogId, Snapshot, TokioTypes, Vote},
 };
 
-type Appended<'a> = BoxStream<'a, Result<StreamAppendResult<TokioTypes>, RPCError<TokioTypes>>>;
+type Answers<'a> = BoxStream<'a, Result<AppendResult<TokioTypes>, RPCError<TokioTypes>>>;
 
 /// Makes clients for openraft.
 #[derive(Clone)]
@@ -108,19 +108,18 @@ impl RaftNetworkV2<TokioTypes> for PeerClient {
         &mut self,
         rpc: AppendEntriesRequest<TokioTypes>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TokioTypes>, RPCError<TokioTypes>> {
+    ) -> Result<AppendResult<TokioTypes>, RPCError<TokioTypes>> {
         let deadline = if rpc.entries.is_empty() { option.soft_ttl() } else { self.network.append_deadline };
         let answer = self.network.links.call(&self.peer, self.class, Method::Append, &rpc, deadline).await;
         let answer = answer.map_err(|error| self.rpc_error(&error, RPCTypes::AppendEntries, deadline))?;
-        self.network.links.local_node.appended(self.peer.node, &rpc, &answer).map_err(unreachable)?;
-        Ok(answer)
+        self.network.links.local_node.appended(self.peer.node, &rpc, answer).map_err(unreachable)
     }
 
     fn stream_append<'s, S>(
         &'s mut self,
         messages: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Result<Appended<'s>, RPCError<TokioTypes>>>
+    ) -> BoxFuture<'s, Result<Answers<'s>, RPCError<TokioTypes>>>
     where
         S: Stream<Item = AppendEntriesRequest<TokioTypes>> + OptionalSend + Unpin + 'static,
     {
@@ -132,7 +131,8 @@ impl RaftNetworkV2<TokioTypes> for PeerClient {
         rpc: VoteRequest<TokioTypes>,
         option: RPCOption,
     ) -> Result<VoteResponse<TokioTypes>, RPCError<TokioTypes>> {
-        let answer: VoteResponse<TokioTypes> = self.ask(Method::Vote, &rpc, option.soft_ttl()).await?;
+        let answer: VoteResponse<TokioTypes> =
+            self.ask(Method::Vote, &Ballot::from(&rpc), option.soft_ttl()).await?;
         if answer.vote_granted {
             self.acknowledged(&rpc.vote, None)?;
         }

@@ -6,15 +6,14 @@ use asterism_model::{DirectoryId, Name, NodeId, StoredError};
 use bytes::Bytes;
 use openraft::{
     AsyncRuntime,
-    raft::{AppendEntriesRequest, AppendEntriesResponse},
+    raft::{AppendEntriesRequest, AppendResult},
 };
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
-    Addresses, Clock, KnownPeers,
+    Addresses, Appended, Clock, KnownPeers,
     clearance::{Clearance, Gate},
     majority::Majority,
-    past::last_of,
 };
 use crate::{
     Timing,
@@ -235,7 +234,7 @@ impl LocalNode {
         self.known_peers.meet(sender.node, sender.directory, sender.history.as_ref(), takes_part).await
     }
 
-    /// Records what a follower answered to entries.
+    /// Records what a follower answered to entries, and translates it for openraft.
     ///
     /// # Errors
     /// The answer must not reach openraft: the disk failed, or the follower denies what it had acknowledged.
@@ -243,24 +242,22 @@ impl LocalNode {
         &self,
         node: NodeId,
         request: &AppendEntriesRequest<Types<R>>,
-        answer: &AppendEntriesResponse<Types<R>>,
-    ) -> io::Result<()> {
+        answer: Appended,
+    ) -> io::Result<AppendResult<Types<R>>> {
         let term = request.vote.leader_id().term;
-        let last = match answer {
-            AppendEntriesResponse::HigherVote(_) => return Ok(()),
-            AppendEntriesResponse::Success => last_of(request),
-            AppendEntriesResponse::PartialSuccess(last) => *last,
-            AppendEntriesResponse::Conflict => {
-                let is_lost = self.known_peers.denied(node, term, request.prev_log_id.as_ref().into())?;
-                return if is_lost {
-                    Err(io::Error::other("it lacks an entry that it acknowledged"))
-                } else {
-                    Ok(())
-                };
+        match answer {
+            Appended::HigherVote(_) => {}
+            Appended::Success => {
+                self.majority.is_followed_by(node);
+                self.known_peers.acknowledged(node, term, request.last_log_id().as_ref().into())?;
             }
-        };
-        self.majority.is_followed_by(node);
-        self.known_peers.acknowledged(node, term, last.as_ref().into())
+            Appended::Conflict => {
+                if self.known_peers.denied(node, term, request.prev_log_id.as_ref().into())? {
+                    return Err(io::Error::other("it lacks an entry that it acknowledged"));
+                }
+            }
+        }
+        answer.result(request).ok_or_else(|| io::Error::other("it reports a conflict before the first entry"))
     }
 
     pub fn check_names(&self, envelope: &Envelope) -> Result<Sender, Misdirected> {

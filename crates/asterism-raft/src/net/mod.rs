@@ -19,6 +19,7 @@ pub mod peer_problems;
 mod rounds;
 mod service;
 mod succession;
+mod wire;
 
 use std::time::Duration;
 
@@ -34,6 +35,7 @@ pub use rounds::ReadRounds;
 use serde::{Deserialize, Serialize};
 pub use service::{PeerService, describe};
 pub use succession::Succession;
+pub use wire::Appended;
 
 use crate::types::{LogId, SnapshotMeta, Vote};
 

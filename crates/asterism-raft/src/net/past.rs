@@ -6,23 +6,15 @@
 use std::io;
 
 use asterism_model::{NetworkState, NodeId};
-use openraft::{
-    AsyncRuntime,
-    raft::{AppendEntriesRequest, AppendEntriesResponse},
-};
+use openraft::{AsyncRuntime, raft::AppendEntriesRequest};
 
-use super::LocalNode;
+use super::{Appended, LocalNode};
 use crate::types::{LogId, Types, Vote};
 
 /// Whether an entry is of a later term than its sender leads in. A replaced leader may try once more to send
 /// a snapshot, and reads the one that it received meanwhile. openraft would panic.
 pub fn is_beyond(sender: &Vote, last: Option<&LogId>) -> bool {
     last.is_some_and(|last| last.committed_leader_id().term > sender.leader_id().term)
-}
-
-/// The entry up to which a message says what the leader's log contains.
-pub fn last_of<R: AsyncRuntime>(message: &AppendEntriesRequest<Types<R>>) -> Option<LogId> {
-    message.entries.last().map(|entry| entry.log_id).or(message.prev_log_id)
 }
 
 impl LocalNode {
@@ -54,17 +46,12 @@ impl LocalNode {
             }
         }
         self.gate.catch_up_with(leaders_term)?;
-        self.known_peers.led(leader, leaders_term, last_of(message).as_ref().into())
+        self.known_peers.led(leader, leaders_term, message.last_log_id().as_ref().into())
     }
 
     /// Comes after openraft has answered entries up to `last`.
-    pub fn note_entries<R: AsyncRuntime>(
-        &self,
-        leader: NodeId,
-        last: Option<LogId>,
-        answer: &AppendEntriesResponse<Types<R>>,
-    ) {
-        if matches!(answer, AppendEntriesResponse::Success) && last >= self.machine.last_applied() {
+    pub fn note_entries(&self, leader: NodeId, last: Option<LogId>, answer: Appended) {
+        if answer == Appended::Success && last >= self.machine.last_applied() {
             self.majority.follows(leader);
         }
     }

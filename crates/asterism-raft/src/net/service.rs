@@ -15,7 +15,7 @@ use tonic::{Request, Response, Status, Streaming, transport::CertificateDer};
 
 use super::{
     Description, Links, LocalNode, MAX_SNAPSHOT_BYTES, Misdirected, Question, ReadIndex, ReadRounds,
-    SNAPSHOT_IDLE, SnapshotHead, Succession,
+    SNAPSHOT_IDLE, SnapshotHead, Succession, wire::Ballot,
 };
 use crate::{
     machine::read_snapshot,
@@ -135,7 +135,8 @@ impl raft_server::Raft for PeerService {
     }
 
     async fn vote(&self, request: Request<Envelope>) -> Answer {
-        let (from, message) = self.open(&request).await?;
+        let (from, ballot): (_, Ballot) = self.open(&request).await?;
+        let message = ballot.request(metrics(&self.participant.raft).vote);
         self.answer(from, &self.participant.vote(from, message).await?)
     }
 

@@ -8,13 +8,13 @@ use std::{fmt::Display, sync::Arc, time::Duration};
 use asterism_model::{NetworkState, NodeId};
 use openraft::{
     AsyncRuntime as _,
-    raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse},
+    raft::{AppendEntriesRequest, SnapshotResponse, VoteRequest, VoteResponse},
 };
 
 use super::{Participant, Transport, TypesOf, status::metrics};
 use crate::{
     history::Position,
-    net::{Description, Misdirected, Question, Sender, past, peer_problems::ProblemChange},
+    net::{Appended, Description, Misdirected, Question, Sender, past, peer_problems::ProblemChange},
     proto::Envelope,
     types::{Snapshot, Vote},
 };
@@ -45,13 +45,13 @@ impl<T: Transport> Participant<T> {
         &self,
         from: NodeId,
         message: AppendEntriesRequest<TypesOf<T>>,
-    ) -> Result<AppendEntriesResponse<TypesOf<T>>, Misdirected> {
+    ) -> Result<Appended, Misdirected> {
         self.local_node.examine_entries(from, metrics(&self.raft).current_term, &message).map_err(stopped)?;
         self.follow_gate();
         self.local_node.require_clearance()?;
-        let last = past::last_of(&message);
-        let answer = self.raft.append_entries(message).await.map_err(stopped)?;
-        self.local_node.note_entries(from, last, &answer);
+        let last = message.last_log_id();
+        let answer = self.raft.append_entries(message).await.map_err(stopped)?.into();
+        self.local_node.note_entries(from, last, answer);
         self.follow_gate();
         Ok(answer)
     }

@@ -105,7 +105,9 @@ impl Replica {
         match self.inner.raft.initialize(members).await {
             // It was done before, by this node or another.
             Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
-            Err(RaftError::APIError(InitializeError::NotInMembers(error))) => Err(InitError::Members {
+            Err(RaftError::APIError(
+                error @ (InitializeError::NotInMembers(_) | InitializeError::InvalidMembership(_)),
+            )) => Err(InitError::Members {
                 problem: error.to_string(),
                 expected: "a list that includes this controller".to_owned(),
             }),

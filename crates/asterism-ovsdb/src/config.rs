@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::{Backoff, codec::Limits, rpc::Liveness, tls::TlsConfig};
 
-/// Settings of one host's session. The defaults suit a host in the same region.
+/// Settings of one host's session.
 #[derive(Debug, Clone)]
 pub struct SessionConfig {
     /// Needed for `ssl:` endpoints, unused for others.
@@ -35,6 +35,7 @@ impl Default for SessionConfig {
             liveness: Liveness {
                 probe_interval: Duration::from_secs(5),
                 probe_deadline: Duration::from_secs(5),
+                follows_distance: true,
             },
             backoff: Backoff { first: Duration::from_millis(200), longest: Duration::from_secs(10) },
             picture_interval: Duration::from_millis(20),

@@ -16,6 +16,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod changes;
+mod check;
 pub mod codec;
 pub mod config;
 pub mod connection;
@@ -44,6 +45,7 @@ pub mod transaction;
 pub mod value;
 
 pub use asterism_model::Backoff;
+pub use check::{CheckError, check};
 pub use codec::Limits;
 pub use config::SessionConfig;
 pub use connection::{ConnectError, DialerError};

@@ -42,10 +42,12 @@ pub struct Liveness {
     pub probe_interval: Duration,
     /// Silence after that probe at which the session is dead.
     pub probe_deadline: Duration,
+    /// Whether a distant peer gets more time than that, so that TCP can repeat lost packets.
+    pub follows_distance: bool,
 }
 
 impl Liveness {
-    /// Silence at which a session is over.
+    /// Silence at which a session with a nearby peer is over.
     pub fn until_given_up(self) -> Duration {
         self.probe_interval + self.probe_deadline
     }

@@ -4,7 +4,7 @@
 //! The task is the only owner of the socket. No branch of its loop blocks another: it keeps reading from a
 //! peer that does not read, and keeps writing while the consumer is slow.
 
-use std::{collections::BTreeMap, pin::pin};
+use std::{collections::BTreeMap, pin::pin, time::Duration};
 
 use serde_json::{Value, json};
 use tokio::{
@@ -25,6 +25,10 @@ const OUTGOING_BYTES: usize = 1 << 20;
 const CHUNK_BYTES: usize = 16 << 10;
 /// The id of our own probes; requests count from 1.
 const PROBE_ID: u64 = 0;
+/// How many round trips an answer may take. A packet that is lost twice needs about seven.
+const PROBE_ROUND_TRIPS: u32 = 10;
+/// A slower answer comes from a busy peer, not from a distant one.
+const LONGEST_ROUND_TRIP: Duration = Duration::from_millis(500);
 
 /// What the session's task owns.
 pub(crate) struct Task<S> {
@@ -36,6 +40,10 @@ pub(crate) struct Task<S> {
     last_heard: Instant,
     /// When the unanswered probe was queued.
     probed: Option<Instant>,
+    /// The id of the request whose answer is being timed, and when it was queued.
+    timed: Option<(u64, Instant)>,
+    /// The time of the fastest answer.
+    round_trip: Option<Duration>,
     outgoing: Vec<u8>,
     requests: mpsc::Receiver<Request>,
     pending: BTreeMap<u64, oneshot::Sender<Reply>>,
@@ -64,6 +72,8 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
             activity,
             last_heard: Instant::now(),
             probed: None,
+            timed: None,
+            round_trip: None,
             outgoing: Vec::new(),
             requests,
             pending: BTreeMap::new(),
@@ -127,6 +137,7 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
         }
         let id = self.next_id;
         self.next_id += 1;
+        self.timed.get_or_insert((id, Instant::now()));
         self.outgoing.extend(encode_request(id, request.method, &request.params));
         self.pending.insert(id, request.answer);
     }
@@ -173,6 +184,9 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
     fn complete(&mut self, id: Value, result: Result<Value, RpcError>) -> Result<(), RpcEnd> {
         let number = id.as_u64().filter(|number| *number < self.next_id);
         let Some(number) = number else { return Err(RpcEnd::UnknownReply { id }) };
+        if let Some((_, sent)) = self.timed.take_if(|(timed, _)| *timed == number) {
+            self.round_trip = Some(sent.elapsed().min(self.round_trip.unwrap_or(LONGEST_ROUND_TRIP)));
+        }
         if number == PROBE_ID {
             return Ok(());
         }
@@ -182,9 +196,14 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
         Ok(())
     }
 
+    fn probe_deadline(&self) -> Duration {
+        let round_trip = self.round_trip.filter(|_| self.liveness.follows_distance).unwrap_or_default();
+        self.liveness.probe_deadline.max(round_trip * PROBE_ROUND_TRIPS)
+    }
+
     fn next_check(&self) -> Instant {
         match self.probed {
-            Some(probed) => probed + self.liveness.probe_deadline,
+            Some(probed) => probed + self.probe_deadline(),
             None => self.last_heard + self.liveness.probe_interval,
         }
     }
@@ -193,11 +212,12 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
         if self.probed.is_some() {
             return Err(RpcEnd::Unanswered {
                 silence: self.liveness.probe_interval,
-                after: self.liveness.probe_deadline,
+                after: self.probe_deadline(),
             });
         }
         self.outgoing.extend(encode_request(PROBE_ID, "echo", &json!([])));
         self.probed = Some(Instant::now());
+        self.timed.get_or_insert((PROBE_ID, Instant::now()));
         Ok(())
     }
 }

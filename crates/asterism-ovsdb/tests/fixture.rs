@@ -29,6 +29,7 @@ pub fn config() -> SessionConfig {
         liveness: Liveness {
             probe_interval: Duration::from_secs(60),
             probe_deadline: Duration::from_secs(60),
+            follows_distance: false,
         },
         ..SessionConfig::default()
     }
@@ -37,7 +38,10 @@ pub fn config() -> SessionConfig {
 /// As [`config`], but a server that says nothing for half a second is dead.
 pub fn impatient() -> SessionConfig {
     let half = Duration::from_millis(250);
-    SessionConfig { liveness: Liveness { probe_interval: half, probe_deadline: half }, ..config() }
+    SessionConfig {
+        liveness: Liveness { probe_interval: half, probe_deadline: half, follows_distance: false },
+        ..config()
+    }
 }
 
 pub fn open(endpoint: OvsdbEndpoint, config: &SessionConfig) -> HostSession {
@@ -118,7 +122,7 @@ pub fn edit(server: &Server, edits: &[&str]) {
 /// A JSON-RPC session without a host's task, and the server's schema.
 pub async fn rpc_session(server: &Server) -> (RpcSession, mpsc::Receiver<Notification>, Schema) {
     let stream = Dialer::new(server.unix_endpoint(), None, TIMEOUT).unwrap().dial().await.unwrap();
-    let liveness = Liveness { probe_interval: TIMEOUT, probe_deadline: TIMEOUT };
+    let liveness = Liveness { probe_interval: TIMEOUT, probe_deadline: TIMEOUT, follows_distance: false };
     let (session, notifications) =
         RpcSession::start(stream, "a server", liveness, Limits::default(), watch::channel(None).0);
     let schema = session.call("get_schema", json!(["Open_vSwitch"]), TIMEOUT).await.unwrap();

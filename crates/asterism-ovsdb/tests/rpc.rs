@@ -17,8 +17,11 @@ use tokio::{
 };
 
 const MINUTE: Duration = Duration::from_secs(60);
-const LIVENESS: Liveness =
-    Liveness { probe_interval: Duration::from_secs(5), probe_deadline: Duration::from_secs(3) };
+const LIVENESS: Liveness = Liveness {
+    probe_interval: Duration::from_secs(5),
+    probe_deadline: Duration::from_secs(3),
+    follows_distance: true,
+};
 
 /// The server's end.
 pub struct Peer<S> {
@@ -84,6 +87,23 @@ async fn silence_is_probed_and_then_the_end() {
     assert_eq!(peer.receive().await["method"], "echo");
     let end = session.ended().await;
     assert!(matches!(*end, RpcEnd::Unanswered { .. }), "{end}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_distant_peer_gets_ten_round_trips_for_a_probe() {
+    for (answers_ms, deadline_ms) in [([400, 2500], 4000), ([2500, 2], 3000), ([2500, 2500], 5000)] {
+        let (session, _notifications, mut peer) = start(4096);
+        for answer_ms in answers_ms {
+            let id = peer.request("echo").await;
+            sleep(Duration::from_millis(answer_ms)).await;
+            peer.say(json!({"id": id, "result": [], "error": null})).await;
+        }
+        let end = session.ended().await;
+        assert!(
+            matches!(*end, RpcEnd::Unanswered { after, .. } if after.as_millis() == deadline_ms),
+            "{end}"
+        );
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,7 +3,7 @@
 use std::fs;
 
 use asterism_model::{OvsdbEndpoint, chain};
-use asterism_ovsdb::{HostSession, Identity, SessionConfig, TlsConfig, Trust};
+use asterism_ovsdb::{HostSession, Identity, SessionConfig, TlsConfig, Trust, check};
 use asterism_pki::{Authority, Keys, Subject, tls::fingerprint_of_pem};
 use asterism_testkit::ovsdb_server::Server;
 use tempfile::TempDir;
@@ -96,6 +96,27 @@ async fn a_certificate_of_another_authority_is_refused_by_name() {
     let other = Trust::Authority { pem: authority().certificate_pem().into() };
     let error = last_error(&open_tls(&server, certificates.config(other))).await;
     assert!(error.contains("the host's certificate is not trusted"), "{error}");
+}
+
+#[tokio::test]
+async fn a_check_leaves_no_trace_on_the_host_and_notices_a_refused_certificate() {
+    let certificates = Certificates::new();
+    let tls = certificates.config(certificates.authority());
+    let with = |tls| SessionConfig { tls, ..config() };
+    let (secure, plain) = (certificates.serve(&XCP_NG.join(":")), Server::start());
+    for server in [&secure, &plain] {
+        let warnings = || fs::read_to_string(server.dir().join("log")).unwrap().matches("|WARN|").count();
+        let before = (server.dump(), warnings());
+        for _ in 0..3 {
+            check(server.endpoint(), &with(Some(tls.clone()))).await.unwrap();
+        }
+        assert_eq!((server.dump(), warnings()), before);
+    }
+    let foreign = TlsConfig { identity: Some(issue(&authority(), "other.example")), ..tls };
+    for (tls, expected) in [(Some(foreign), "the TLS handshake failed"), (None, "needs TLS")] {
+        let error = chain(&check(secure.endpoint(), &with(tls)).await.unwrap_err());
+        assert!(error.contains(expected), "{error}");
+    }
 }
 
 #[tokio::test]

@@ -24,9 +24,11 @@ use tokio_openssl::SslStream;
 
 use crate::tls::{TlsConnector, TlsError, Trust, TrustError};
 
-/// The TCP keep-alive interval. An idle connection is closed after two intervals without a reply, so that no
-/// call waits on a machine that was reset.
+/// The silence before TCP keep-alives start. A connection is closed when all of them stay unanswered, so that
+/// no call waits on a machine that was reset. TCP does not repeat a lost one, so there are several.
 const KEEP_ALIVE: Duration = Duration::from_secs(5);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
+const KEEP_ALIVES: u32 = 5;
 
 /// The time between the attempts at the addresses of one name (RFC 8305 §5).
 const NEXT_ADDRESS: Duration = Duration::from_millis(250);
@@ -227,7 +229,10 @@ async fn connect_any(addresses: impl Iterator<Item = SocketAddr>) -> io::Result<
 fn prepare(stream: TcpStream) -> io::Result<TcpStream> {
     stream.set_nodelay(true)?;
     stream.set_zero_linger()?;
-    let keep_alive = TcpKeepalive::new().with_time(KEEP_ALIVE).with_interval(KEEP_ALIVE).with_retries(1);
+    let keep_alive = TcpKeepalive::new()
+        .with_time(KEEP_ALIVE)
+        .with_interval(KEEP_ALIVE_INTERVAL)
+        .with_retries(KEEP_ALIVES);
     SockRef::from(&stream).set_tcp_keepalive(&keep_alive)?;
     Ok(stream)
 }

@@ -28,6 +28,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod calls;
+mod check;
 pub mod config;
 pub mod connection;
 pub mod error;
@@ -54,6 +55,7 @@ pub mod vif_map;
 mod watch;
 
 pub use asterism_model::Backoff;
+pub use check::{CheckError, check};
 pub use config::{Deadlines, Limits, XapiConfig};
 pub use error::{CallError, NotXapi, XapiError};
 pub use failure::{FailureKind, XapiFailure};

@@ -7,7 +7,7 @@ use std::{
 
 use asterism_model::{PoolId, chain};
 use asterism_pki::{Authority, Keys, Subject};
-use asterism_xapi::{PoolSession, Secret, Trust, XapiConfig, XapiError, fingerprint_of_pem, survey};
+use asterism_xapi::{PoolSession, Secret, Trust, XapiConfig, XapiError, check, fingerprint_of_pem, survey};
 use asterism_xapi_sim::{Identity, Listen, Simulator};
 use openssl::{
     pkey::PKey,
@@ -15,7 +15,7 @@ use openssl::{
     x509::X509,
 };
 
-use super::support::{address, config, connected, connected_where, host, open, spec, start_on};
+use super::support::{address, config, connected, connected_where, count, host, open, spec, start_on};
 
 fn trust(simulator: &Simulator, host: &str) -> Trust {
     Trust::Fingerprints([simulator.fingerprint(host).unwrap().parse().unwrap()].into())
@@ -27,6 +27,17 @@ async fn the_first_contact_shows_the_certificate() {
     let survey = survey(&config(&simulator, &["h1"])).await.unwrap();
     let shown = survey.certificate.unwrap().to_string();
     assert_eq!(Some(shown), simulator.fingerprint("h1"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_check_needs_one_trusted_address_and_never_logs_in() {
+    let simulator = start_on(spec(2), Listen::https(0));
+    let mut config = config(&simulator, &["h1"]);
+    config.trust = trust(&simulator, "h2");
+    assert!(chain(&check(&config).await.unwrap_err()).contains("has fingerprint"));
+    config.members.insert(address(&simulator, "h2"));
+    check(&config).await.unwrap();
+    assert_eq!(count(&simulator, "session.login_with_password"), 0);
 }
 
 /// The operator confirmed one host's certificate, and the pool reported the others.

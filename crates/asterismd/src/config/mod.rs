@@ -291,6 +291,7 @@ fn log(raw: &RawLog) -> anyhow::Result<LogConfig> {
 fn timing(raw: &RawRaft) -> anyhow::Result<Timing> {
     let default = Timing::default();
     let timing = Timing {
+        is_adaptive: raw.election_timeout_min.is_none() && raw.election_timeout_max.is_none(),
         heartbeat: duration("raft.heartbeat_interval", raw.heartbeat_interval.as_deref(), default.heartbeat)?,
         election_min: duration(
             "raft.election_timeout_min",
@@ -329,6 +330,7 @@ fn sessions(raw: &RawOvsdb) -> anyhow::Result<SessionConfig> {
         duration("ovsdb.probe_interval", raw.probe_interval.as_deref(), PROBE_INTERVAL)?;
     config.liveness.probe_deadline =
         duration("ovsdb.probe_timeout", raw.probe_timeout.as_deref(), PROBE_TIMEOUT)?;
+    config.liveness.follows_distance = raw.probe_timeout.is_none();
     Ok(config)
 }
 

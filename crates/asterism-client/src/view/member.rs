@@ -166,19 +166,27 @@ impl View for LeaderView {
 }
 
 /// The configuration file of a new node, in the layout of cluster-config/node1.toml.
-pub fn node_config(node: u64, address: &HostPort, cluster: &str) -> String {
+pub fn node_config(node: u64, address: &HostPort, cluster: &str, authority: &str) -> String {
     format!(
         "# Controller {node} of cluster {cluster}, as `asterctl member add` printed it. Its data directory must be empty.\n\
-        {}\n# [ovsdb.tls], [raft] and [snapshots]: as on the other nodes.\n",
-        node_settings(node, address, cluster, DATA_DIR)
+        # Create its certificate with `asterctl pki issue --node {node} --address {}`.\n\
+        # Copy the other files in certificates/ from another controller.\n{}",
+        address.host(),
+        node_settings(node, address, cluster, DATA_DIR, authority)
     )
 }
 
 /// The data directory of the packaged unit.
 pub const DATA_DIR: &str = "/var/lib/asterism";
 
-/// The keys that every node's configuration needs.
-pub fn node_settings(node: u64, address: &HostPort, cluster: &str, data_dir: &str) -> String {
+/// The keys that every node's configuration needs. `authority` names the CA that hosts trust.
+pub fn node_settings(
+    node: u64,
+    address: &HostPort,
+    cluster: &str,
+    data_dir: &str,
+    authority: &str,
+) -> String {
     let port = address.port();
     // Listen on all addresses of the advertised family. A DNS name may resolve to either family.
     let (all, note) = match address.host() {
@@ -200,6 +208,13 @@ advertise = \"{address}\"
 ca = \"certificates/ca.pem\"
 cert = \"certificates/node{node}.pem\"
 key = \"certificates/node{node}.key\"
+
+# For XCP-ng pools, and for hosts with `ssl:` endpoints. `authority` signed `cert`.
+[ovsdb.tls]
+cert = \"certificates/ovsdb.pem\"
+key = \"certificates/ovsdb.key\"
+ca = \"certificates/ca.pem\"
+authority = \"certificates/{authority}.pem\"
 
 # The same file as on the other nodes, for XCP-ng pools and encrypted networks.
 [secrets]

@@ -67,10 +67,8 @@ impl Site {
         let node = payload.node.context("the token is not for a controller")?;
         let authority = if payload.files.contains_key("ovsdb-ca.pem") { "ovsdb-ca" } else { "ca" };
         let text = format!(
-            "# /usr/share/doc/asterismd/examples/node1.toml explains all keys.\n{}\n[ovsdb.tls]\n\
-            cert = \"certificates/ovsdb.pem\"\nkey = \"certificates/ovsdb.key\"\n\
-            ca = \"certificates/ca.pem\"\nauthority = \"certificates/{authority}.pem\"\n",
-            node_settings(node.0, &self.address, payload.cluster.as_str(), self.data_dir)
+            "# /usr/share/doc/asterismd/examples/node1.toml explains all keys.\n{}",
+            node_settings(node.0, &self.address, payload.cluster.as_str(), self.data_dir, authority)
         );
         let files = payload.unpack(&self.beside("certificates"))?;
         asterism_file::write(&self.config, text.as_bytes(), Readers::Owner, Existing::Refuse)

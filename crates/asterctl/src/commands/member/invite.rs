@@ -6,7 +6,7 @@ use anyhow::Result;
 use asterism_api::v1;
 use asterism_client::join::{self, Payload, SHARED_FILES};
 use asterism_model::{FeatureLevel, NodeId, hex};
-use asterism_pki::{CLUSTER_KEY, Issued, cluster_key_id, files, token::Invitee};
+use asterism_pki::{CLUSTER_KEY, Issued, Subject, cluster_key_id, files, token::Invitee};
 use clap::Args;
 
 use super::{Change, Goal, WaitArgs, dry_run, request, warn};
@@ -66,12 +66,14 @@ impl InviteArgs {
         request: v1::ChangeMembersRequest,
     ) -> Result<()> {
         let client = &mut context.client;
+        let dir = self.authority.dir(&context.connection)?;
         if !self.token {
             let answer = client.call(request).await?;
             warn(&answer);
-            return output::data(&node_config(new.node, &new.address, &answer.cluster));
+            let authority = files::authority_of(&dir, &Subject::Ovsdb);
+            return output::data(&node_config(new.node, &new.address, &answer.cluster, authority));
         }
-        let (dir, status) = (self.authority.dir(&context.connection)?, client.cluster_status().await?);
+        let status = client.cluster_status().await?;
         require_level(&status, "--token", FeatureLevel::TOKENS)?;
         let authority = files::open_authority(&dir).map_err(problem)?;
         let payload =

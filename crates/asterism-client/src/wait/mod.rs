@@ -33,7 +33,7 @@ pub struct Wait {
 /// How a wait has ended.
 #[derive(Debug)]
 pub struct Reached {
-    /// Lower than the requested stage if a network has no hosts.
+    /// Lower than the requested stage if a network has no host that answers.
     pub stage: Stage,
     /// What is left to do, and was not waited for.
     pub remarks: Vec<String>,

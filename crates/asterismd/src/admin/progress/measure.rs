@@ -63,6 +63,10 @@ impl Moment<'_> {
             && request.stage() > Stage::Committed
         {
             *goals = self.listings(&request.goals, &touched).progress(&request.goals);
+            let silent = records(&self.view.state, &touched.networks).filter(|it| self.is_silent(it));
+            goals.empty.extend(
+                silent.map(|it| format!("no host of network {} answers, so none is programmed", it.name)),
+            );
             // The step that has reached a goal may be newer than what the hosts were compared with.
             progress.is_reached &= self.has_seen(&touched);
             obstacles.extend(touched.hosts.iter().filter_map(|host| {

@@ -27,6 +27,7 @@ pub mod participants;
 pub mod picture;
 pub mod plan;
 pub mod pools;
+pub mod reach;
 pub mod reconciler;
 pub mod scope;
 pub mod succession;

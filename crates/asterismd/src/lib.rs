@@ -1,7 +1,8 @@
 //! A controller replica: connects consensus, the planner and the hosts' OVSDBs, and serves operators.
 //!
 //! [`run`] connects the parts. [`leader`] is the loop that elects centers and changes hosts while this
-//! replica leads. [`admin`] answers operators. Followers only take part in consensus and answer reads.
+//! replica leads. [`admin`] answers operators. Followers take part in consensus, answer reads, and check
+//! their way to the hosts when the leader asks ([`reach`]).
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
@@ -29,6 +30,7 @@ mod notify;
 pub mod peers;
 pub mod pools;
 mod ports;
+pub mod reach;
 pub mod recover;
 pub mod secrets;
 mod server;
@@ -167,6 +169,15 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
     tasks.spawn("certificates", reloader.run(stopped.clone()));
     let (compared, _) = watch::channel(Compared::default());
     let vitals = Vitals::new(&config, watch_credentials.clone(), watch_kept);
+    let checks = LeaderThreads::single("reach").context("starting the thread for checks of hosts")?;
+    let checker = reach::Checker {
+        node: config.node,
+        replica: replica.clone(),
+        clock: clock.clone(),
+        sessions: config.sessions.clone(),
+        credentials: watch_credentials.clone(),
+        thread: checks.handle(),
+    };
     let parts = server::Parts {
         replica: replica.clone(),
         clock,
@@ -176,11 +187,13 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         counters,
         traces: traces.clone(),
         vitals,
+        checker,
         compared,
     };
-    let Serving { server, agreement } =
-        server::serve(&config, ports.listen().context("listening")?, parts, stopped).await?;
+    let Serving { server, agreement, scout } =
+        server::serve(&config, ports.listen().context("listening")?, parts, stopped.clone()).await?;
     tasks.spawn("server", server);
+    tasks.add("reach", checks.spawn(scout.run(stopped)));
     let mut agreement = tokio::spawn(agreement);
     supervisor.ready(&format!("controller {} of {} serves {}", config.node.0, config.cluster, config.listen));
     let feeding = tokio::spawn(supervisor.clone().feed(replica.clone()));

@@ -26,6 +26,7 @@ use crate::{
     metrics::{self, Metrics},
     peers::PeerClients,
     ports::Listeners,
+    reach::{Checker, Scout},
     status::{Digests, LocalStatus, Statuses},
     traces::Traces,
     vitals::Vitals,
@@ -44,14 +45,16 @@ pub struct Parts {
     pub counters: Counters,
     pub traces: Traces,
     pub vitals: Vitals,
+    pub checker: Checker,
     /// Receives the result of each comparison of the replicas.
     pub compared: watch::Sender<Compared>,
 }
 
-/// The server's task, and the task that ends if this replica's state diverges.
+/// The server's task, the task that ends if this replica's state diverges, and the one that checks reach.
 pub struct Serving<S, A> {
     pub server: S,
     pub agreement: A,
+    pub scout: Scout,
 }
 
 /// What it returns serves until `stopped`.
@@ -66,7 +69,8 @@ pub async fn serve(
 ) -> anyhow::Result<
     Serving<impl Future<Output = ()> + Send + 'static, impl Future<Output = String> + Send + 'static>,
 > {
-    let Parts { replica, clock, view, clients, credentials, counters, traces, vitals, compared } = parts;
+    let Parts { replica, clock, view, clients, credentials, counters, traces, vitals, checker, compared } =
+        parts;
     let failover = config.failover();
     let Limits { connections, requests, request_bytes, writes_per_second } = config.limits;
     let consensus = Consensus { node: config.node, replica: replica.clone(), clock: clock.clone(), failover };
@@ -96,6 +100,7 @@ pub async fn serve(
         compared: compared.subscribe(),
     };
     let digests = Digests::default();
+    let (found, reach) = watch::channel(v1::Reach::default());
     let local = LocalStatus {
         replica: replica.clone(),
         clock,
@@ -103,11 +108,20 @@ pub async fn serve(
         credentials: credentials.clone(),
         vitals,
         callers,
+        reach,
         digests: digests.clone(),
     };
     let statuses = Statuses::new(config.node, local, clients.clone());
     let agreement =
         agreement::run(consensus.clone(), statuses.clone(), digests, compared, config.data_dir.clone());
+    let scout = Scout {
+        consensus: consensus.clone(),
+        statuses: statuses.clone(),
+        peers: clients.clone(),
+        checker: checker.clone(),
+        view: view.clone(),
+        found,
+    };
     let handles = Handles {
         consensus,
         statuses,
@@ -116,6 +130,7 @@ pub async fn serve(
         credentials,
         metrics: metrics.clone(),
         traces,
+        checker,
         stopped: stopped.clone(),
     };
     let (admin, timer) = AdminService::new(config, handles);
@@ -171,5 +186,5 @@ pub async fn serve(
             () = following => {}
         }
     };
-    Ok(Serving { server, agreement })
+    Ok(Serving { server, agreement, scout })
 }

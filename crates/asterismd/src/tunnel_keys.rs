@@ -22,6 +22,24 @@ pub fn new_secret(key: &ClusterKey) -> Result<SealedSecret, SecretError> {
     key.seal(SecretOwner::Tunnels, &Secret::new(text))
 }
 
+/// The cluster's secret, sealed and open.
+///
+/// # Errors
+/// This replica can't open it.
+pub fn open_secret<'a>(
+    state: &'a NetworkState,
+    keys: Option<&Keyring>,
+) -> Result<(&'a SealedSecret, Secret), String> {
+    let sealed = state.tunnel_secret().ok_or("the state has no secret for encrypted networks")?;
+    let keys =
+        keys.ok_or("this controller has no cluster key, which encrypted networks need: set `[secrets] key`")?;
+    let secret = keys.open(SecretOwner::Tunnels, sealed).map_err(|error| {
+        format!("the secret of encrypted networks can't be decrypted; `asterctl network rotate-keys` creates another: \
+            {error}")
+    })?;
+    Ok((sealed, secret))
+}
+
 /// The keys of the carriers that a diff writes.
 ///
 /// # Errors
@@ -36,13 +54,7 @@ pub fn secrets_for(
     if peers.peek().is_none() {
         return Ok(TunnelSecrets::new());
     }
-    let sealed = state.tunnel_secret().ok_or("the state has no secret for encrypted networks")?;
-    let keys =
-        keys.ok_or("this controller has no cluster key, which encrypted networks need: set `[secrets] key`")?;
-    let secret = keys.open(SecretOwner::Tunnels, sealed).map_err(|error| {
-        format!("the secret of encrypted networks can't be decrypted; `asterctl network rotate-keys` creates another: \
-            {error}")
-    })?;
+    let (sealed, secret) = open_secret(state, keys)?;
     peers
         .map(|peer| {
             let key = key_of(&secret, diff.host, peer).map_err(|error| error.to_string())?;

@@ -101,6 +101,7 @@ unary! {
         Some(v1::write_request::Operation::OpenSession(_)) => ReadOnly,
         _ => of_write(it.request_id),
     };
+    CheckReachRequest => check_reach -> CheckReachResponse, |_| ReadOnly;
     GetMetricsRequest => get_metrics -> Metrics, |_| ReadOnly;
     ProbeRequest => probe -> ProbeAnswer, |_| ReadOnly;
     GetClusterStatusRequest => get_cluster_status -> ClusterStatus, |_| ReadOnly;

@@ -13,6 +13,7 @@ mod machines;
 mod networks;
 mod older_servers;
 mod plain_tcp;
+mod reach;
 mod replicas;
 #[cfg(test)]
 mod tests;
@@ -113,7 +114,8 @@ pub fn examine(facts: &Facts) -> Vec<Symptom> {
     found.extend(machines::examine(&facts.cluster));
     found.extend(client_certificates::examine(facts));
     found.extend(plain_tcp::examine(facts));
-    found.extend(networks::examine(facts));
+    found.extend(reach::examine(&facts.cluster));
+    found.extend(reach::blame_leader(facts, networks::examine(facts)));
     found.sort_by(|a, b| b.severity.cmp(&a.severity).then_with(|| a.cmp(b)));
     found
 }

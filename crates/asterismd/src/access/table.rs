@@ -92,6 +92,7 @@ const CALLS: &[Row] = &[
     ("AcceptDataLoss", Changes, Need::Role(Admin), Leader),
     // Replicas send it directly to the leader.
     ("ReportDenied", Changes, Need::Node, Receiver),
+    ("CheckReach", Reads, Need::Node, Receiver),
 ];
 
 /// Services that reveal only that the replica runs, and which methods it has.

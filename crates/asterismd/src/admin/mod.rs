@@ -43,7 +43,7 @@ use self::{
 };
 use crate::{
     Config, consensus::Consensus, credentials::CredentialState, leader::LeaderWatch, metrics::Metrics,
-    peers::PeerClients, status::Statuses, traces::Traces,
+    peers::PeerClients, reach::Checker, status::Statuses, traces::Traces,
 };
 
 pub use receipts::ReceiptTimer;
@@ -60,6 +60,7 @@ pub struct Handles {
     pub credentials: watch::Receiver<CredentialState>,
     pub metrics: Metrics,
     pub traces: Traces,
+    pub checker: Checker,
     pub stopped: watch::Receiver<bool>,
 }
 
@@ -78,6 +79,7 @@ pub struct AdminService {
     bootstrap: Bootstrap,
     certificates: Certificates,
     health: Health,
+    checker: Checker,
     members: Members,
     upgrades: Upgrades,
     key_rotation: KeyRotation,
@@ -88,7 +90,8 @@ pub struct AdminService {
 impl AdminService {
     /// Creates the service, and the task that measures how long its changes take.
     pub fn new(config: &Config, handles: Handles) -> (Self, ReceiptTimer) {
-        let Handles { consensus, statuses, peers, view, credentials, metrics, traces, stopped } = handles;
+        let Handles { consensus, statuses, peers, view, credentials, metrics, traces, checker, stopped } =
+            handles;
         let Consensus { node, replica, clock, .. } = consensus.clone();
         let Config { cluster, pools, .. } = config;
         let timeouts = config.settings.timeouts;
@@ -154,6 +157,7 @@ impl AdminService {
             progress,
             writer,
             upgrades,
+            checker,
         };
         (service, timer)
     }

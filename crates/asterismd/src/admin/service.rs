@@ -85,6 +85,7 @@ methods! {
         get_cluster_status(GetClusterStatusRequest) =>
             |it| async move { Ok(admin.health.cluster_status(it.local).await) };
         probe(ProbeRequest) => |_| admin.health.probe_log();
+        check_reach(CheckReachRequest) => |it| admin.checker.answer(it);
         report_denied(ReportDeniedRequest) => |it| async {
             let (caller, method) = convert::denied_from_proto(it)?;
             access::report_denied(&admin.consensus, caller, method).await?;

@@ -81,7 +81,7 @@ impl Lanes {
         let span = info_span!("host", %host, label, %endpoint);
         let mut tasks = JoinSet::new();
         let (orders, received) = mpsc::channel(ORDERS);
-        let config = self.config_of(host, state);
+        let config = session_config(&self.config, self.identity.as_ref(), host, state);
         let opened = config.and_then(|config| {
             HostSession::open(host, endpoint.clone(), &config).map_err(|error| chain(&error))
         });
@@ -126,39 +126,14 @@ impl Lanes {
                 self.connect(host, endpoint, state);
                 continue;
             };
-            let taken = self.config_of(host, state).and_then(|config| {
-                session.update_credentials(config.tls.as_ref()).map_err(|error| chain(&error))
-            });
+            let taken =
+                session_config(&self.config, self.identity.as_ref(), host, state).and_then(|config| {
+                    session.update_credentials(config.tls.as_ref()).map_err(|error| chain(&error))
+                });
             if let Err(why) = taken {
                 warn!(%host, why, "new certificates not used for a host");
             }
         }
-    }
-
-    /// How to connect to a host: for a static pool from the configuration, for an XCP-ng pool from what the
-    /// pool reports.
-    fn config_of(&self, host: HostId, state: &NetworkState) -> Result<SessionConfig, String> {
-        let Some(trust) = state.hosts().get(&host).and_then(|host| trust_of_host(state, host)) else {
-            return Ok(self.config.clone());
-        };
-        let trust = match trust {
-            HostTrust::Certificate(fingerprint) => Trust::Pinned(fingerprint),
-            HostTrust::Authority(pem) => Trust::Authority { pem: pem.as_bytes().to_owned() },
-            HostTrust::Unreported => {
-                return Err(
-                    "its pool does not list its certificate: give the CA that signed the certificates of the pool's \
-                    hosts (`asterctl pool update --xapi-ca`)"
-                        .into(),
-                );
-            }
-        };
-        let Some(identity) = &self.identity else {
-            return Err(
-                "this controller has no certificate for hosts: set `[ovsdb.tls]` in its configuration".into(),
-            );
-        };
-        let tls = TlsConfig { trust, identity: Some(identity.identity.clone()), required_name: None };
-        Ok(SessionConfig { tls: Some(tls), ..self.config.clone() })
     }
 
     pub fn traffic(&self) -> BTreeMap<HostId, TrafficMeter> {
@@ -199,6 +174,44 @@ impl Lanes {
     }
 }
 
+/// How to connect to a host: for a static pool from the configuration, for an XCP-ng pool from what the
+/// pool reports.
+pub fn session_config(
+    config: &SessionConfig,
+    identity: Option<&HostIdentity>,
+    host: HostId,
+    state: &NetworkState,
+) -> Result<SessionConfig, String> {
+    let Some(trust) = state.hosts().get(&host).and_then(|host| trust_of_host(state, host)) else {
+        let is_tls = state.hosts().get(&host).is_some_and(|it| matches!(it.ovsdb, OvsdbEndpoint::Ssl(_)));
+        if is_tls && config.tls.is_none() {
+            return Err(
+                "its endpoint needs TLS: set `[ovsdb.tls]`, with `ca`, in this controller's configuration"
+                    .into(),
+            );
+        }
+        return Ok(config.clone());
+    };
+    let trust = match trust {
+        HostTrust::Certificate(fingerprint) => Trust::Pinned(fingerprint),
+        HostTrust::Authority(pem) => Trust::Authority { pem: pem.as_bytes().to_owned() },
+        HostTrust::Unreported => {
+            return Err(
+                "its pool does not list its certificate: give the CA that signed the certificates of the pool's \
+                hosts (`asterctl pool update --xapi-ca`)"
+                    .into(),
+            );
+        }
+    };
+    let Some(identity) = identity else {
+        return Err(
+            "this controller has no certificate for hosts: set `[ovsdb.tls]` in its configuration".into()
+        );
+    };
+    let tls = TlsConfig { trust, identity: Some(identity.identity.clone()), required_name: None };
+    Ok(SessionConfig { tls: Some(tls), ..config.clone() })
+}
+
 /// Forwards the session's states, always the latest.
 async fn forward_state(
     host: HostId,
@@ -207,6 +220,7 @@ async fn forward_state(
     meter: HostMeter,
 ) {
     let mut was_connected = false;
+    let mut reported = None;
     states.mark_changed();
     while states.changed().await.is_ok() {
         let state = states.borrow_and_update().clone();
@@ -239,7 +253,12 @@ async fn forward_state(
                 Event::SessionLost { host, why: "an answer is overdue".to_owned() }
             }
         };
-        send(&inbox, event).await;
+        // Each event makes the loop look at all hosts, and an attempt that fails as the last one is no news.
+        let loss = if let Event::SessionLost { why, .. } = &event { Some(why.clone()) } else { None };
+        if loss.is_none() || loss != reported {
+            send(&inbox, event).await;
+        }
+        reported = loss;
     }
     send(&inbox, Event::SessionLost { host, why: SESSION_PANICKED.to_owned() }).await;
 }

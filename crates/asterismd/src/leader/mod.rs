@@ -28,6 +28,7 @@ use tokio::{
 };
 use tracing::{Instrument, debug, error, info, info_span, warn};
 
+pub use lanes::session_config;
 pub use no_answer::NoAnswer;
 pub use pools::PoolWatch;
 pub use threads::LeaderThreads;

@@ -28,10 +28,25 @@ impl LeaderThreads {
     pub fn start() -> io::Result<Self> {
         // One processor is left for the other threads.
         let processors = thread::available_parallelism().map_or(1, usize::from);
-        let threads = processors.saturating_sub(1).max(1);
+        Self::named("leader", processors.saturating_sub(1).max(1))
+    }
+
+    /// One thread, for work that must neither wait for the leader's loop nor delay heartbeats.
+    ///
+    /// # Errors
+    /// The system gives no thread.
+    pub fn single(name: &str) -> io::Result<Self> {
+        Self::named(name, 1)
+    }
+
+    fn named(name: &str, threads: usize) -> io::Result<Self> {
         let runtime =
-            Builder::new_multi_thread().worker_threads(threads).thread_name("leader").enable_all().build()?;
+            Builder::new_multi_thread().worker_threads(threads).thread_name(name).enable_all().build()?;
         Ok(Self { handle: runtime.handle().clone(), runtime: Some(runtime) })
+    }
+
+    pub fn handle(&self) -> Handle {
+        self.handle.clone()
     }
 
     /// Tasks that this one spawns also run on these threads.

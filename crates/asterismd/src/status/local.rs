@@ -25,6 +25,7 @@ pub struct LocalStatus {
     pub vitals: Vitals,
     pub callers: SeenCallers,
     pub digests: Digests,
+    pub reach: watch::Receiver<v1::Reach>,
 }
 
 impl LocalStatus {
@@ -80,6 +81,15 @@ impl LocalStatus {
                 .to_owned(),
             refusal: self.replica.refusal().unwrap_or_default(),
             duplicates: refused.filter(|(_, refused)| refused.has_rival).map(|(node, _)| node.0).collect(),
+            round_trips_ms: self
+                .replica
+                .timeouts()
+                .round_trips()
+                .into_iter()
+                .map(|(node, trip)| {
+                    (node.0, u32::try_from(trip.as_micros().div_ceil(1000)).unwrap_or(u32::MAX))
+                })
+                .collect(),
             times_deposed: live::count(self.replica.times_deposed(RECENT_LEADERS)),
             digests: self
                 .digests
@@ -99,6 +109,7 @@ impl LocalStatus {
                 exposed: standing.credentials.exposed().to_vec(),
                 not_loaded: standing.not_loaded(),
             }),
+            reach: Some(self.reach.borrow().clone()),
             now_ms: now.0,
             disk: self.vitals.disk().map(|disk| v1::Disk {
                 size_bytes: disk.size,

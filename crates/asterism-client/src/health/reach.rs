@@ -1,0 +1,71 @@
+//! Checks of the controllers' ways to hosts and pools.
+
+use asterism_api::v1::{self, reach_target::Kind};
+
+use super::{Check, Facts, Severity, Symptom};
+
+const RUNBOOK: &str = "OPERATIONS: A controller does not reach the hosts";
+
+/// Warns about controllers that would lack, as the next leader, what the current one has.
+pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
+    let status = |node| cluster.replicas.iter().find(|replica| replica.node == node)?.reachable();
+    let reach = cluster.leader.and_then(|leader| status(leader)?.vitals.as_ref()?.reach.as_ref());
+    let unreached = reach.into_iter().flat_map(|reach| &reach.unreached);
+    unreached.filter(|it| status(it.node).is_some()).filter_map(|it| warning(cluster, it)).collect()
+}
+
+fn warning(cluster: &v1::ClusterStatus, unreached: &v1::Unreached) -> Option<Symptom> {
+    let v1::Unreached { node, first, name, error, more } = unreached;
+    let more = if *more > 0 { format!(" and {more} more") } else { String::new() };
+    let (check, task, suspects) = match first.as_ref()?.kind? {
+        Kind::Host(_) => {
+            (Check::Hosts, format!("connect to host {name}{more}"), "routes, firewalls and `[ovsdb.tls]`")
+        }
+        Kind::Pool(_) => {
+            (Check::Pools, format!("connect to pool {name}{more}"), "routes, firewalls and `[secrets] key`")
+        }
+        Kind::TunnelSecret(_) => (Check::Networks, "set up encrypted networks".to_owned(), "`[secrets] key`"),
+    };
+    let what = if cluster.leader == Some(*node) {
+        format!("its sessions work, but it could not {task} again: {error}")
+    } else {
+        format!("as leader it could not {task}: {error}")
+    };
+    let symptom = Symptom::new(check, Severity::Warning, format!("controller {node}"), what);
+    Some(symptom.remedy(format!("check its {suspects}; {RUNBOOK}")))
+}
+
+/// If the leader reaches none of several hosts, one alarm replaces those about hosts and networks: the leader
+/// knows nothing about them.
+pub(super) fn blame_leader(facts: &Facts, mut found: Vec<Symptom>) -> Vec<Symptom> {
+    let has_failed = |host: &v1::Host| {
+        host.status
+            .as_ref()
+            .is_some_and(|it| it.session() != v1::Session::Connected && !it.last_error.is_empty())
+    };
+    let is_replaced = |symptom: &Symptom| matches!(symptom.check, Check::Hosts | Check::Networks);
+    // Hosts of an XCP-ng pool without networks do not listen, and have no alarm.
+    let worst = found.iter().filter(|it| it.check == Check::Hosts).map(|it| it.severity).max();
+    let (Some(severity), Some(leader), [first, _, ..]) =
+        (worst, facts.cluster.leader, facts.hosts.as_slice())
+    else {
+        return found;
+    };
+    if facts.seen.is_err() || !facts.hosts.iter().all(has_failed) {
+        return found;
+    }
+    found.retain(|symptom| !is_replaced(symptom));
+    let error = first.status.as_ref().map_or("", |status| &status.last_error);
+    let what = format!(
+        "it leads and reaches none of the {} hosts, so nothing is repaired; {}: {error}",
+        facts.hosts.len(),
+        first.name
+    );
+    let remedy = format!("check its routes, firewalls and `[ovsdb.tls]`, then the hosts; {RUNBOOK}");
+    found.push(Symptom::new(Check::Hosts, severity, format!("controller {leader}"), what).remedy(remedy));
+    if !facts.networks.is_empty() {
+        let what = "unknown while no host answers the leader";
+        found.push(Symptom::new(Check::Networks, Severity::Unknown, "networks", what));
+    }
+    found
+}

@@ -56,7 +56,10 @@ pub fn of(
         Due::At(_) | Due::Done => return None,
     };
     let flush = |(host, peer)| (host, Job::Flush(peer));
-    let both_paths = |host, left| paths.outdated_ports(network, host, left).into_iter().map(flush);
+    let down_since =
+        |host, peer| Some(lanes.view(network, host)?.evidence(peer).filter(|it| it.is_down())?.since);
+    let both_paths =
+        |host, left| paths.outdated_ports(network, host, left, down_since).into_iter().map(flush);
     Some(match cause {
         Cause::UplinkChanged { host, left } => both_paths(host, left).collect(),
         Cause::TunnelReturned { above, below } => {

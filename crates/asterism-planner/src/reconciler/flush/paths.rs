@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{HostId, NetworkId, NetworkState, Topology};
 
-use crate::{Tick, evidence::View, reconciler::hosts::Seen};
+use crate::{Tick, evidence::View, reconciler::hosts::Seen, timing};
 
 /// An entry outlives the host's rows, so that a host that returns empty still has a previous uplink.
 #[derive(Default)]
@@ -75,17 +75,25 @@ impl Paths {
     /// The ports that are outdated after a host has left an uplink, each as its host and its peer. These are
     /// the downlinks of the old path until it meets the new one, and the uplinks of the whole new path. The
     /// host itself can learn its VMs there, from their last broadcasts.
-    pub fn outdated_ports(&self, network: NetworkId, host: HostId, left: Uplink) -> Vec<(HostId, HostId)> {
+    pub fn outdated_ports(
+        &self,
+        network: NetworkId,
+        host: HostId,
+        left: Uplink,
+        down_since: impl Fn(HostId, HostId) -> Option<Tick>,
+    ) -> Vec<(HostId, HostId)> {
         let Some(last) = self.uplink(network, host) else { return Vec::new() };
         let new = self.hops(network, host, last.peer);
         // The port to a host that has become the root is removed or reversed, which flushes it.
         let old = self.hops(network, host, left).into_iter().skip(usize::from(new.is_empty()));
         let downlinks = old.filter(|hop| !new.contains(hop)).map(|(lower, upper)| (upper, lower));
         let uplinks = new.iter().copied().skip(usize::from(!last.has_kept_port));
-        // An uplink that was reversed meanwhile may have learned the old path after that.
+        // An uplink that was reversed meanwhile may have learned the old path after that, unless it was down.
         let former_uplinks = new.iter().filter_map(|&(lower, upper)| {
-            let former = self.uplink(network, upper).filter(|above| above.since > last.since)?.before??;
-            (former != lower).then_some((upper, former))
+            let above = self.uplink(network, upper).filter(|above| above.since > last.since)?;
+            let former = above.before??;
+            let was_down = down_since(upper, former).is_some_and(|it| it + timing::RELEARNING <= last.since);
+            (former != lower && !was_down).then_some((upper, former))
         });
         downlinks.chain(uplinks).chain(former_uplinks).collect()
     }
@@ -152,7 +160,7 @@ mod tests {
     }
 
     fn outdated(uplinks: &[u32], host: u32, left: u32) -> Vec<(u32, u32)> {
-        let ports = paths(uplinks).outdated_ports(NETWORK, HostId(host), uplink(left));
+        let ports = paths(uplinks).outdated_ports(NETWORK, HostId(host), uplink(left), |_, _| None);
         ports.into_iter().map(|(host, peer)| (host.0, peer.0)).collect()
     }
 

@@ -20,6 +20,11 @@ const EVENT_STATES = {
   replica_diverged: ["critical", "diverged"],
   link_down: ["warning", "down"],
   link_up: ["ok", "up"],
+  pool_unreachable: ["critical", "unreachable"],
+  pool_returned: ["ok", "back"],
+  pools_apart: ["critical", "apart"],
+  pools_joined: ["ok", "joined"],
+  pool_link_lossy: ["warning", "lossy"],
 };
 const REMEDIES = { data_plane: "the switches fail over", election: "the leader elects a center" };
 

@@ -90,7 +90,7 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ]),
     ("network", "NetworkAdoption", &[]),
     ("network", "LeftOutHost", &[Named("LeftOutView")]),
-    ("network", "NetworkStatus", &[]),
+    ("network", "NetworkStatus", &[Omitted("failover_inside_pools_ms")]),
     ("plan", "Plan", &[
         Hidden("mark"),
         Added { name: "revision", kind: "u64", after: "", doc: "The revision that the plan is based on." },
@@ -147,7 +147,7 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
         Hidden("mark"),
         Added { name: "is_well", kind: "bool", after: "mark", doc: "Nothing is worse than a note." },
     ]),
-    ("verification", "Problem", &[Omitted("remedy ports")]),
+    ("verification", "Problem", &[Omitted("remedy ports pools")]),
     ("vif_map", "VifMap", &[
         Added { name: "map", kind: "BTreeMap<String, String>", after: "vifs",
             doc: "The uuid of the target network, by interface uuid." },

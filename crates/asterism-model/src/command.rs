@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     AdoptionSpec, Authentication, Caller, ClusterId, Datapath, Detection, Encapsulation, FeatureLevel,
     Gateway, Guard, HostId, MemberChange, Name, NetworkId, NetworkState, NodeId, OvsdbEndpoint, PoolId,
-    PoolInventory, PoolReport, ReencryptedSecret, Refusal, Resilience, SealedSecret, SessionId,
+    PoolInventory, PoolLink, PoolReport, ReencryptedSecret, Refusal, Resilience, SealedSecret, SessionId,
     SettingsChange, Shape, StoredToken, Timestamp, TopologyPlan, Transport, TransportName, Uplinks, Vni,
     Wiring, XapiAccess, XapiUuid,
     config::{Batch, NetworkIdentity},
@@ -131,6 +131,12 @@ pub enum Operation {
         host: HostId,
         epoch: u64,
         min_ms: u32,
+    },
+    /// The same for the tunnels between two pools.
+    SetBfdMultiplier {
+        link: PoolLink,
+        epoch: u64,
+        multiplier: Option<u32>,
     },
     /// Records whether a host reports an active guard, and whether it has a certificate for IPsec.
     RecordGuard {

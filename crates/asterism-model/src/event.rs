@@ -70,6 +70,15 @@ pub enum EventKind {
         host: Name,
         min_ms: u32,
     },
+    PoolLinkLossy {
+        pool: Name,
+        peer: Name,
+        multiplier: u32,
+    },
+    PoolLinkReset {
+        pool: Name,
+        peer: Name,
+    },
     /// The host's Open vSwitch has gained or lost support for active-backup bonds.
     HostUplinksChanged {
         pool: Name,
@@ -363,6 +372,13 @@ impl fmt::Display for EventKind {
             }
             Self::HostBfdLimited { pool, host, min_ms } => {
                 write!(f, "BFD of host {pool}/{host} is limited to one packet in {min_ms} ms")
+            }
+            Self::PoolLinkLossy { pool, peer, multiplier } => write!(
+                f,
+                "the link between pools {pool} and {peer} loses packets: BFD fails after {multiplier} in a row"
+            ),
+            Self::PoolLinkReset { pool, peer } => {
+                write!(f, "BFD between pools {pool} and {peer} has its usual timing again")
             }
             Self::HostReported { pool, host, report } => write!(f, "host {pool}/{host} {report}"),
             Self::HostForgotten { pool, host } => write!(f, "host {pool}/{host} removed"),

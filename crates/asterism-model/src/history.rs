@@ -1,4 +1,4 @@
-//! What leaders have observed: outages of hosts and links, and changes of VMs (ADR 44).
+//! What leaders have observed: outages of hosts, pools and links, and changes of VMs (ADR 44).
 //!
 //! No decision depends on it. Observations are numbered together with [`crate::Event`]s. They have their own
 //! limits, so that neither elections nor restarting VMs displace an outage.
@@ -10,7 +10,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::{HostId, NetworkId, NetworkState, ObservedGuest, Timestamp, event::MAX_EVENTS};
+use crate::{HostId, NetworkId, NetworkState, ObservedGuest, PoolId, PoolLink, Timestamp, event::MAX_EVENTS};
 
 /// The most text in each list of observations.
 const MAX_BYTES: usize = 1 << 20;
@@ -49,13 +49,19 @@ pub enum Fault {
     Silent(HostId),
     /// All tunnels between two hosts are down. The lower id is first.
     Link(HostId, HostId),
+    /// No host of the pool answers.
+    Unreachable(PoolId),
+    /// The host is in such a pool. This outage has no events, and only remembers the host's VMs.
+    Unseen(HostId),
+    /// Two pools work, and all tunnels between them are down.
+    Apart(PoolLink),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outage {
     pub fault: Fault,
     pub since: Timestamp,
-    /// The VMs that the host had then.
+    /// The VMs that the host or pool had then.
     pub vms: Vec<LastVm>,
 }
 
@@ -78,12 +84,17 @@ pub struct Report {
 }
 
 impl Fault {
-    /// `None` for a link.
+    /// `None` for a pool or a link.
     pub fn host(self) -> Option<HostId> {
         match self {
-            Self::Lost(host) | Self::Silent(host) => Some(host),
-            Self::Link(..) => None,
+            Self::Lost(host) | Self::Silent(host) | Self::Unseen(host) => Some(host),
+            Self::Link(..) | Self::Unreachable(_) | Self::Apart(_) => None,
         }
+    }
+
+    /// Whether it needs [`crate::FeatureLevel::POOL_LINKS`].
+    pub(crate) fn is_about_pools(self) -> bool {
+        matches!(self, Self::Unreachable(_) | Self::Unseen(_) | Self::Apart(_))
     }
 }
 

@@ -129,6 +129,7 @@ features! {
     4 as TOKENS, "joining with a token", |operation| matches!(operation, Operation::IssueToken { .. } | Operation::UseToken { .. });
     4 as HISTORY, "a history of outages and VMs", |operation| matches!(operation, Operation::RecordHistory { .. });
     4, "a gateway to a VLAN", is_about_gateways;
+    5 as POOL_LINKS, "BFD timing and events for links between pools", is_about_pool_links;
 
     // No operation needs the rest. An older leader would remove these settings from the hosts' tunnels.
     3 as GUESTS_BFD, "BFD between guests", |_| false;
@@ -141,6 +142,14 @@ features! {
     2 as POOLS_REMEMBER, "remembering which XCP-ng pools have had a network", |_| false;
     3 as NUMBERED_BRIDGES, "bridge names that end in a digit", |_| false;
     5 as KEPT_DRAINS, "hosts that stay drained when their removal is undone", |_| false;
+}
+
+fn is_about_pool_links(operation: &Operation) -> bool {
+    if let Operation::RecordHistory { report, .. } = operation {
+        let mut faults = report.begun.iter().map(|outage| &outage.fault).chain(&report.ended);
+        return faults.any(|fault| fault.is_about_pools());
+    }
+    matches!(operation, Operation::SetBfdMultiplier { .. })
 }
 
 fn is_about_encryption(operation: &Operation) -> bool {

@@ -41,6 +41,7 @@ pub mod ovs_version;
 pub mod pasted;
 pub mod pool;
 mod pool_call;
+mod pool_link;
 pub mod pool_objects;
 pub mod pool_report;
 pub mod refusal;
@@ -93,6 +94,7 @@ pub use observed::{
 pub use ovs_version::OvsVersion;
 pub use pool::{Datapath, ETHERNET_MTU, Host, Pool, Transport, Uplinks};
 pub use pool_call::{CallOutcome, PoolCall};
+pub use pool_link::PoolLink;
 pub use pool_objects::{
     ObjectRef, ObservedAuthority, ObservedController, ObservedPool, ObservedPoolHost, ObservedPoolNetwork,
     ObservedTransport, ObservedTunnel, ObservedVm, PluginNetwork, PoolAdoption, PoolNetworkKey,

@@ -24,6 +24,9 @@ pub struct Pool {
     /// Whether this static pool was removed together with its hosts, and waits for them to be cleaned up.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_removed: bool,
+    /// For the pools with a higher id whose link loses packets; see [`crate::NetworkState::bfd_multiplier`].
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub bfd_multipliers: BTreeMap<PoolId, u32>,
 }
 
 impl Pool {

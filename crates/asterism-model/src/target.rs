@@ -174,9 +174,10 @@ pub struct Tunnel {
 /// Bidirectional forwarding detection on a tunnel (RFC 5880; schema: `Interface.bfd`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Bfd {
-    /// Both `min_tx` and `min_rx`, in milliseconds. A peer counts as down after three intervals without a
-    /// packet.
+    /// Both `min_tx` and `min_rx`, in milliseconds.
     pub interval_ms: u32,
+    /// `mult`: the tunnel is down after so many intervals without a packet. The default is three.
+    pub multiplier: Option<u32>,
     /// `cpath_down`: tells the peer not to send frames over this tunnel, while the session stays up.
     pub is_drained: bool,
     /// Whether its packets go to an address of their own (`bfd_remote_dst_mac`). Versions before
@@ -197,12 +198,13 @@ const CPATH_DOWN: &str = "cpath_down";
 impl Bfd {
     /// The content of `Interface.bfd`, ordered by key.
     fn pairs(&self) -> impl Iterator<Item = Pair<'_>> {
-        let pairs: [Option<Pair<'_>>; 5] = [
+        let pairs: [Option<Pair<'_>>; 6] = [
             self.has_address.then_some((ADDRESS, &BFD_ADDRESS)),
             self.is_drained.then_some((CPATH_DOWN, &true)),
             Some(("enable", &true)),
             Some(("min_rx", &self.interval_ms)),
             Some(("min_tx", &self.interval_ms)),
+            self.multiplier.as_ref().map(|multiplier| -> Pair<'_> { ("mult", multiplier) }),
         ];
         pairs.into_iter().flatten()
     }

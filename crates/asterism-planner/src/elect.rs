@@ -117,7 +117,9 @@ impl Election<'_> {
         match (self.verdicts.of(host.id), self.bridge_obstacle(host.id)) {
             (Verdict::Able { since }, None) => Ok(*since),
             (Verdict::Able { .. }, Some(why)) => Err(why.into()),
-            (verdict @ (Verdict::Doubtful(_) | Verdict::Dead(_)), _) => Err(verdict.to_string()),
+            (verdict @ (Verdict::Doubtful(_) | Verdict::Unreachable | Verdict::Dead(_)), _) => {
+                Err(verdict.to_string())
+            }
         }
     }
 
@@ -133,12 +135,13 @@ impl Election<'_> {
         gateway::examine(self.network, wanted, host, self.evidence)?.err()
     }
 
-    /// Why a host must be replaced: it is dead, or it can't have the network's bridge. `None` for a host that
-    /// is only disabled or doubtful, since it works until it is replaced.
+    /// Why a host must be replaced: it is dead or unreachable, or it can't have the network's bridge. `None`
+    /// for a host that is only disabled or doubtful, since it works until it is replaced.
     pub fn failure(&self, host: HostId) -> Option<Failure> {
         let failure = |cause, why: &str| Some(Failure { cause, evidence: Some(why.into()) });
         match (self.verdicts.of(host), self.bridge_obstacle(host)) {
             (Verdict::Dead(why), _) => failure(Cause::Dead, why),
+            (verdict @ Verdict::Unreachable, _) => failure(Cause::CutOff, &verdict.to_string()),
             (Verdict::Able { .. } | Verdict::Doubtful(_), Some(why)) => failure(Cause::CutOff, why),
             (Verdict::Able { .. } | Verdict::Doubtful(_), None) => None,
         }

@@ -165,7 +165,12 @@ impl<'a> Targets<'a> {
                 key,
                 out_key,
                 protection: if network.is_encrypted { Protection::Marked } else { Protection::None },
-                bfd: Some(Bfd { interval_ms, is_drained, has_address: level >= FeatureLevel::GUESTS_BFD }),
+                bfd: Some(Bfd {
+                    interval_ms,
+                    multiplier: budget.multiplier([host.id, peer.id]),
+                    is_drained,
+                    has_address: level >= FeatureLevel::GUESTS_BFD,
+                }),
             })
         }
     }

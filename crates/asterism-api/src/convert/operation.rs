@@ -130,6 +130,7 @@ pub fn operation_to_proto(operation: &Operation) -> Option<Message> {
         | Operation::RecordUplinks { .. }
         | Operation::RecordProtectedPorts { .. }
         | Operation::LimitBfd { .. }
+        | Operation::SetBfdMultiplier { .. }
         | Operation::RevokeCertificate { .. }
         | Operation::IssueToken { .. }
         | Operation::UseToken { .. }

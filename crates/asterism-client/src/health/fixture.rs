@@ -47,6 +47,7 @@ pub fn healthy() -> Facts {
         status: Some(v1::NetworkStatus {
             failover_ms: None,
             failover_without_leader_ms: None,
+            failover_inside_pools_ms: None,
             hosts: 2,
             hosts_programmed: 2,
             links: 1,

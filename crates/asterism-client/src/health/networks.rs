@@ -16,7 +16,8 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
         Err(why) => return unknown(why),
     };
     let problems = &seen.verification.problems;
-    let mut found: Vec<Symptom> = problems.iter().map(problem).collect();
+    let is_effect = |problem: &v1::Problem| problem.host.is_some() && !problem.pools.is_empty();
+    let mut found: Vec<Symptom> = problems.iter().filter(|it| !is_effect(it)).map(problem).collect();
     if problems.iter().any(is_untried) {
         let what = "unknown until the leader has tried to reach each host";
         found.push(Symptom::new(Check::Networks, Severity::Unknown, "networks", what).remedy(SOON));
@@ -24,7 +25,11 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
     // Skip hosts that `verify` has already reported in more detail.
     let reported: BTreeSet<&str> = problems.iter().filter_map(|it| it.host.as_deref()).collect();
     let silent = facts.hosts.iter().filter(|host| !reported.contains(host.name.as_str()));
-    found.extend(silent.filter_map(host));
+    let unreachable =
+        problems.iter().filter(|it| it.kind() == Kind::PoolUnreachable).flat_map(|it| &it.pools);
+    let unreachable: BTreeSet<&str> = unreachable.map(String::as_str).collect();
+    let is_explained = |name: &str| name.split_once('/').is_some_and(|(pool, _)| unreachable.contains(pool));
+    found.extend(silent.filter(|host| !is_explained(&host.name)).filter_map(host));
     found.extend(facts.pools.iter().filter_map(pool));
     found.extend(facts.pools.iter().flat_map(unserved_vms));
     found.extend(facts.pools.iter().flat_map(alarms));
@@ -49,6 +54,7 @@ fn problem(problem: &v1::Problem) -> Symptom {
     use v1::problem::Severity as ProblemSeverity;
     let severity = match problem.severity() {
         _ if is_untried(problem) => Severity::Unknown,
+        _ if problem.kind() == Kind::LossyLink => Severity::Warning,
         ProblemSeverity::Broken => Severity::Critical,
         ProblemSeverity::Degraded => Severity::Warning,
         ProblemSeverity::ComingUp | ProblemSeverity::Note | ProblemSeverity::Unspecified => Severity::Note,
@@ -66,6 +72,7 @@ fn problem(problem: &v1::Problem) -> Symptom {
         | Kind::FramesLost
         | Kind::SmallMtu
         | Kind::LeftOut
+        | Kind::PoolUnreachable
         | Kind::OneUplink => Check::Hosts,
         Kind::LinkDown
         | Kind::ComingUp
@@ -76,12 +83,18 @@ fn problem(problem: &v1::Problem) -> Symptom {
         | Kind::Detour
         | Kind::DuplicateMac
         | Kind::Gateway
+        | Kind::PoolsApart
+        | Kind::LossyLink
         | Kind::Unspecified => Check::Networks,
     };
     let host = problem.host.as_ref().map(|host| format!("host {host}"));
     let network = problem.network.as_ref().map(|network| format!("network {network}"));
     let about = if check == Check::Hosts { host.or(network) } else { network.or(host) };
-    let about = about.unwrap_or_default();
+    let about = about.unwrap_or_else(|| match problem.pools.as_slice() {
+        [] => String::new(),
+        [pool] => format!("pool {pool}"),
+        pools => format!("pools {}", pools.join(" and ")),
+    });
     let what = without_name(&problem.text, &about).to_owned();
     Symptom::new(check, severity, about, what).remedy(remedy(problem))
 }
@@ -120,6 +133,14 @@ pub(crate) fn remedy(problem: &v1::Problem) -> String {
         }
         Kind::OldSwitch => format!("upgrade Open vSwitch on {host}"),
         Kind::Gateway => "OPERATIONS: A gateway is down".to_owned(),
+        Kind::PoolUnreachable => {
+            "check the link to its site, and its power; its VMs may still reach each other; SITES: Alarms"
+                .to_owned()
+        }
+        Kind::PoolsApart => {
+            "check the link, the routes and the firewalls between them; SITES: Alarms".to_owned()
+        }
+        Kind::LossyLink => "check the link's load and errors; SITES: Alarms".to_owned(),
         Kind::NotEncrypting => "OPERATIONS: Encrypted networks".to_owned(),
         Kind::ComingUp | Kind::Changing | Kind::Moving => SOON.to_owned(),
         Kind::Detour => "the leader steers it back within about a minute".to_owned(),

@@ -80,6 +80,10 @@ impl<'a> Path<'a> {
         let ends: Vec<&str> =
             [&problem.host, &problem.peer].into_iter().flatten().map(String::as_str).collect();
         match (self, ends.as_slice()) {
+            (Self::Broken(hosts), []) => {
+                let is_in = |host: &str, pool| host.split_once('/').is_some_and(|(its, _)| its == pool);
+                problem.pools.iter().all(|pool| hosts.iter().any(|host| is_in(host, pool)))
+            }
             (Self::Broken(hosts), ends) => ends.iter().all(|end| hosts.contains(end)),
             // A problem of a whole pool or network does not affect a complete path.
             (Self::Whole(_), []) => false,

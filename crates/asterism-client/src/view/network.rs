@@ -111,7 +111,13 @@ impl NetworkView {
             same if same == status.failover_ms => "also".into(),
             other => other.map_or_else(|| "none".into(), about),
         };
-        Some(format!("{}; {without} without controllers", about(status.failover_ms?)))
+        let inside =
+            status.failover_inside_pools_ms.map(|ms| format!(" between pools, {} inside them", about(ms)));
+        Some(format!(
+            "{}{}; {without} without controllers",
+            about(status.failover_ms?),
+            inside.unwrap_or_default()
+        ))
     }
 
     fn links_text(&self) -> String {

@@ -127,6 +127,9 @@ impl NetworkState {
             Operation::RecordProtectedPorts { host, epoch, are_missing } => {
                 self.record_protected_ports(*host, *epoch, *are_missing)
             }
+            Operation::SetBfdMultiplier { link, epoch, multiplier } => {
+                self.set_bfd_multiplier(*link, *epoch, *multiplier)
+            }
             Operation::LimitBfd { host, epoch, min_ms } => self.limit_bfd(*host, *epoch, *min_ms),
             Operation::RecordUplinks { host, epoch, uplinks } => self.record_uplinks(*host, *epoch, *uplinks),
             Operation::RecordGuard { host, epoch, guard, certificate } => {

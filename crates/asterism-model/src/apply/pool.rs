@@ -1,9 +1,11 @@
 //! Adds, changes and removes pools.
 
+use std::collections::BTreeMap;
+
 use super::{Applied, exhausted};
 use crate::{
-    Effect, EventKind, Host, HostId, Listing, Management, Name, NetworkState, Pool, PoolId, PoolReport,
-    Refusal, XapiAccess, XapiPool, XapiUuid, pool::Standing,
+    Effect, EventKind, Host, HostId, Listing, Management, Name, NetworkState, Pool, PoolId, PoolLink,
+    PoolReport, Refusal, XapiAccess, XapiPool, XapiUuid, pool::Standing,
 };
 
 /// Sixteen times the largest installation that is measured.
@@ -50,7 +52,10 @@ impl NetworkState {
         self.last_pool = self.last_pool.checked_add(1).ok_or_else(|| exhausted("pool"))?;
         let id = PoolId(self.last_pool);
         self.bump();
-        self.pools.insert(id, Pool { id, name: name.clone(), management, is_removed: false });
+        self.pools.insert(
+            id,
+            Pool { id, name: name.clone(), management, is_removed: false, bfd_multipliers: BTreeMap::new() },
+        );
         self.record(EventKind::PoolAdded { pool: name.clone() });
         Ok(Effect::Pool(id))
     }
@@ -158,9 +163,35 @@ impl NetworkState {
 
     fn drop_pool(&mut self, id: PoolId) {
         if let Some(pool) = self.pools.remove(&id) {
+            for other in self.pools.values_mut() {
+                other.bfd_multipliers.remove(&id);
+            }
             self.bump();
             self.record(EventKind::PoolRemoved { pool: pool.name });
         }
+    }
+
+    pub(super) fn set_bfd_multiplier(
+        &mut self,
+        link: PoolLink,
+        epoch: u64,
+        multiplier: Option<u32>,
+    ) -> Applied {
+        self.require_epoch(epoch)?;
+        let [lower, higher] = link.pools();
+        let is_change = self.pools.contains_key(&higher) && self.bfd_multiplier(link) != multiplier;
+        let (pool, peer) = (self.pool_name(lower), self.pool_name(higher));
+        let Some(Pool { bfd_multipliers, .. }) = self.pools.get_mut(&lower).filter(|_| is_change) else {
+            return Ok(Effect::Done);
+        };
+        bfd_multipliers.remove(&higher);
+        bfd_multipliers.extend(multiplier.map(|multiplier| (higher, multiplier)));
+        self.bump();
+        self.record(match multiplier {
+            Some(multiplier) => EventKind::PoolLinkLossy { pool, peer, multiplier },
+            None => EventKind::PoolLinkReset { pool, peer },
+        });
+        Ok(Effect::Done)
     }
 
     pub(super) fn check_not_leaving(&self, id: PoolId) -> Result<(), Refusal> {

@@ -163,6 +163,7 @@ impl NetworkState {
 
 /// A XAPI pool is deleted with its last host. A static pool stays until an operator removes it.
 fn leaving(mut pool: Pool) -> Pool {
+    pool.bfd_multipliers.clear();
     if let Management::Xapi(xapi) = &mut pool.management {
         xapi.is_leaving = true;
     }

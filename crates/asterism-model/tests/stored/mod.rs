@@ -97,6 +97,11 @@ const COMMANDS: &[(&str, &str)] = &[
     ("restore_network", "undelete n1"),
     ("rename_network", "rename n1 n2"),
     ("limit_bfd", r#"json {"limit_bfd":{"host":7,"epoch":9,"min_ms":300}}"#),
+    ("set_bfd_multiplier", r#"json {"set_bfd_multiplier":{"link":[1,2],"epoch":9,"multiplier":10}}"#),
+    (
+        "record_history_of_pools",
+        r#"json {"record_history":{"epoch":1,"report":{"number":1,"begun":[],"ended":[{"unreachable":1},{"unseen":1},{"apart":[1,2]}],"of_outages":[],"of_vms":[]}}}"#,
+    ),
     ("revoke_certificate", r#"json {"revoke_certificate":{"name":"bob","key_id":"ab"}}"#),
     (
         "issue_token",

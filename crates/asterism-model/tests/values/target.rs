@@ -24,7 +24,7 @@ fn tunnel() -> Tunnel {
         remote_ip: "fd00::2".parse().unwrap(),
         key: Vni::MAX,
         protection: Protection::None,
-        bfd: Some(Bfd { interval_ms: 100, is_drained: false, has_address: true }),
+        bfd: Some(Bfd { interval_ms: 100, multiplier: None, is_drained: false, has_address: true }),
         out_key: None,
     }
 }

@@ -26,7 +26,7 @@ pub fn report(resilience: Resilience) {
         }
     }
     let timeouts = HealthTimeouts::default();
-    let (judged, _) = median(RUNS, || judge(&evidence, &timeouts, setup::NOW));
+    let (judged, _) = median(RUNS, || judge(&before, &evidence, &timeouts, setup::NOW));
     let (planned, choices) = median(RUNS, || plan(&before, &evidence, &timeouts, setup::NOW));
     let mut after = before.clone();
     setup::adopt(&mut after, &choices);

@@ -7,18 +7,22 @@
 //! a host never sends more because of a peer.
 //!
 //! One tunnel between two hosts is their *sentinel*, and is slowed down last. When it fails, the leader
-//! concludes that the others have failed too (`reconciler/suspects`).
+//! concludes that the others have failed too (`reconciler/hosts/sentinels`).
 //!
 //! With more than a few networks only sentinels are fast. Otherwise BFD alone would overload a small host,
 //! and all tunnels would go down. A userspace switch serves all of its bridges each time that a packet wakes
 //! it, so its sentinels slow down too, and its budget shrinks.
+//!
+//! Tunnels on a link between pools that loses packets keep their intervals, and get a higher multiplier.
 
 mod census;
 mod sentinels;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use asterism_model::{ClusterSettings, Datapath, Detection, HostId, NetworkId, PrivateNetwork};
+use asterism_model::{
+    ClusterSettings, Datapath, Detection, HostId, NetworkId, PoolId, PoolLink, PrivateNetwork,
+};
 
 use crate::{participants::Participants, timing};
 use census::Tunnels;
@@ -81,6 +85,10 @@ pub struct Budget {
     hosts: BTreeMap<HostId, BfdLoad>,
     /// Empty while no tunnel with normal detection is slowed down.
     sentinels: Sentinels,
+    /// Of the links that lose packets.
+    multipliers: BTreeMap<PoolLink, u32>,
+    /// The pool of each host. Empty without such links.
+    pools: BTreeMap<HostId, PoolId>,
 }
 
 /// The number of a host's tunnels, and their BFD intervals.
@@ -218,11 +226,6 @@ fn rate(sessions: u32, interval_ms: u32) -> u64 {
     (u64::from(sessions) * 1000).div_ceil(interval_ms.into())
 }
 
-/// The longest time until a tunnel with this interval counts as down.
-pub fn detection_time(interval_ms: u32) -> Duration {
-    Duration::from_millis(interval_ms.into()) * LOST_IN_A_ROW
-}
-
 impl Budget {
     pub fn of(members: &Participants<'_>) -> Self {
         let budget = members.state().settings().bfd_budget;
@@ -233,10 +236,13 @@ impl Budget {
             };
             counted.iter().filter_map(|(host, tunnels)| load(*host, *tunnels)).collect()
         };
+        let multipliers = BTreeMap::from_iter(members.state().lossy_links());
+        let pools =
+            members.all().take_while(|_| !multipliers.is_empty()).map(|it| (it.id, it.pool)).collect();
         let mut counted = census::count(members);
         let hosts = loads(&counted);
         if hosts.values().all(|load| load.sessions.normal == 0 || load.normal_ms == STEPS_MS[0]) {
-            return Self { hosts, sentinels: Sentinels::new() };
+            return Self { hosts, sentinels: Sentinels::new(), multipliers, pools };
         }
         let sentinels = sentinels::choose(members);
         for (host, ..) in &sentinels {
@@ -245,7 +251,7 @@ impl Budget {
                 sessions.normal = sessions.normal.saturating_sub(1);
             }
         }
-        Self { hosts: loads(&counted), sentinels }
+        Self { hosts: loads(&counted), sentinels, multipliers, pools }
     }
 
     /// A host without tunnels has the shortest intervals.
@@ -258,6 +264,11 @@ impl Budget {
         self.sentinels.contains(&(host, peer, network))
     }
 
+    /// The [multiplier](asterism_model::Bfd::multiplier) of the tunnels between two hosts.
+    pub fn multiplier(&self, [host, peer]: [HostId; 2]) -> Option<u32> {
+        self.multipliers.get(&PoolLink::between(*self.pools.get(&host)?, *self.pools.get(&peer)?)?).copied()
+    }
+
     /// The class of a star's tunnel.
     pub fn class(&self, network: &PrivateNetwork, ends: [HostId; 2]) -> BfdClass {
         if self.is_sentinel(network.id, ends) { BfdClass::Sentinel } else { network.detection.into() }
@@ -266,7 +277,7 @@ impl Budget {
     /// The longest time until both ends notice that a tunnel is down: both use the longer interval.
     pub fn noticed_within(&self, ends: [HostId; 2], class: BfdClass) -> Duration {
         let [one, other] = ends.map(|host| self.host(host).interval(class));
-        detection_time(one.max(other))
+        Duration::from_millis(one.max(other).into()) * self.multiplier(ends).unwrap_or(LOST_IN_A_ROW)
     }
 
     /// The same for a star's tunnel, for which a sentinel may stand.
@@ -282,9 +293,14 @@ impl Budget {
         Noticed { without_leader, with_leader }
     }
 
-    /// The hosts whose intervals changed.
+    /// The hosts whose intervals changed, or whose pool has a link with a new multiplier.
     pub fn changed<'a>(&'a self, before: &'a Self) -> impl Iterator<Item = HostId> + 'a {
-        let differs = |host: &HostId| !self.host(*host).has_same_steps(before.host(*host));
+        let links = self.multipliers.iter().filter(|(link, new)| before.multipliers.get(link) != Some(new));
+        let pools = Vec::from_iter(links.flat_map(|(link, _)| link.pools()));
+        let differs = move |host: &HostId| {
+            !self.host(*host).has_same_steps(before.host(*host))
+                || self.pools.get(host).is_some_and(|pool| pools.contains(pool))
+        };
         self.hosts.keys().copied().filter(differs)
     }
 

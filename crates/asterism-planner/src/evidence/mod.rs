@@ -72,8 +72,16 @@ impl Evidence {
 
     /// Whether a tunnel between the two hosts is up, as far as they report.
     pub fn is_joined(&self, one: HostId, other: HostId) -> bool {
-        self.lost_since(one, other).is_none()
-            && self.paths_between(one, other).any(|path| matches!(path, Path::Up { .. }))
+        self.joined_since(one, other).is_some()
+    }
+
+    /// Since when this is so.
+    pub fn joined_since(&self, one: HostId, other: HostId) -> Option<Tick> {
+        let up = |path: Path| match path {
+            Path::Up { since } => Some(since),
+            Path::Down { .. } | Path::Pending { .. } => None,
+        };
+        self.paths_between(one, other).filter_map(up).max().filter(|_| self.lost_since(one, other).is_none())
     }
 
     fn paths_between(&self, one: HostId, other: HostId) -> impl Iterator<Item = Path> {

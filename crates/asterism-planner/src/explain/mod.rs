@@ -70,7 +70,7 @@ pub fn explain<'a>(
     let network = state.networks().get(&network)?;
     let topology = state.topologies().get(&network.id);
     let Plan { changes, findings, .. } = plan(state, evidence, timeouts, now);
-    let verdicts = judge(evidence, timeouts, now);
+    let verdicts = judge(state, evidence, timeouts, now);
     let load = Load::of(state);
     let election = Election {
         network: network.id,

@@ -6,90 +6,45 @@
 //! BFD is up at both ends of a tunnel or at none. If one end reports a loss, the tunnel is down, even if the
 //! last report of the other end says otherwise: that switch may be dead. A host that keeps contradicting such
 //! a loss is not used as a source, since two hosts that died together would otherwise confirm each other.
+//!
+//! Other pools can't tell a dead host from a failed link. So their losses count only if the host's own pool
+//! agrees, and a pool without any current report has no dead hosts (ADR 49).
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-};
+mod verdicts;
 
-use asterism_model::HostId;
+use std::collections::{BTreeMap, BTreeSet};
 
+use asterism_model::{HostId, NetworkState, PoolId, PoolLink};
+
+pub use self::verdicts::{Verdict, Verdicts};
 use crate::{Evidence, HealthTimeouts, HostEvidence, Path, SessionEvidence, Tick};
 
-/// What the evidence says of one host.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Verdict {
-    /// May be elected.
-    Able { since: Tick },
-    /// Keeps its roles, and is not elected.
-    Doubtful(String),
-    /// Is replaced if it is a center.
-    Dead(String),
-}
-
-impl Verdict {
-    pub fn is_able(&self) -> bool {
-        matches!(self, Self::Able { .. })
-    }
-
-    pub fn is_dead(&self) -> bool {
-        matches!(self, Self::Dead(_))
-    }
-}
-
-impl fmt::Display for Verdict {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Able { .. } => f.write_str("able"),
-            Self::Doubtful(why) => write!(f, "doubtful: {why}"),
-            Self::Dead(why) => write!(f, "dead: {why}"),
-        }
-    }
-}
-
-/// The verdicts on all hosts, and when to judge again if nothing changes before.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Verdicts {
-    hosts: BTreeMap<HostId, Verdict>,
-    pub judge_again: Option<Tick>,
-}
-
-impl Verdicts {
-    /// The dead hosts, and why they were judged so.
-    pub fn dead(&self) -> impl Iterator<Item = (HostId, &str)> {
-        self.hosts.iter().filter_map(|(host, verdict)| match verdict {
-            Verdict::Dead(why) => Some((*host, why.as_str())),
-            Verdict::Able { .. } | Verdict::Doubtful(_) => None,
-        })
-    }
-
-    /// A host without evidence is one that this leader has not tried to reach yet.
-    pub fn of(&self, host: HostId) -> &Verdict {
-        static UNTRIED: std::sync::LazyLock<Verdict> =
-            std::sync::LazyLock::new(|| Verdict::Doubtful("not tried yet".into()));
-        self.hosts.get(&host).unwrap_or(&UNTRIED)
-    }
-}
-
 /// Judges every host. Pure: the same evidence at the same time gives the same verdicts.
-pub fn judge(evidence: &Evidence, timeouts: &HealthTimeouts, now: Tick) -> Verdicts {
+pub fn judge(state: &NetworkState, evidence: &Evidence, timeouts: &HealthTimeouts, now: Tick) -> Verdicts {
     if !evidence.hosts.values().any(HostEvidence::answers) {
         let cut_off = Verdict::Doubtful("no host answers this controller".into());
         let hosts = evidence.hosts.keys().map(|host| (*host, cut_off.clone())).collect();
-        return Verdicts { hosts, judge_again: None };
+        return Verdicts { hosts, ..Verdicts::default() };
     }
     let mut judge = Judge {
+        state,
         evidence,
         timeouts,
         now,
         reports: BTreeMap::new(),
         stale: BTreeSet::new(),
+        unreachable: BTreeSet::new(),
+        joined: BTreeSet::new(),
+        lost_across: Vec::new(),
         judge_again: BTreeSet::new(),
     };
     judge.find_stale();
+    judge.find_unreachable();
     judge.collect_reports();
+    judge.discount_other_pools();
     let hosts = evidence.hosts.iter().map(|(host, seen)| (*host, judge.verdict(*host, seen))).collect();
-    Verdicts { hosts, judge_again: judge.judge_again.first().copied() }
+    let (apart, judge_again) = (judge.apart(&hosts), judge.judge_again.first().copied());
+    Verdicts { hosts, apart, unreachable: judge.unreachable, joined: judge.joined, judge_again }
 }
 
 /// What its peers report about the tunnels to one host.
@@ -101,6 +56,9 @@ struct TunnelReports {
     up: usize,
     /// The number of peers that answer and report the tunnel as down.
     lost: usize,
+    /// Those of `up` and of `lost` that are in the host's own pool.
+    up_inside: usize,
+    lost_inside: usize,
     /// The time of the latest of these losses.
     lost_since: Tick,
     /// When the carriers of any of these peers last changed.
@@ -119,12 +77,17 @@ enum HostPath {
 }
 
 struct Judge<'a> {
+    state: &'a NetworkState,
     evidence: &'a Evidence,
     timeouts: &'a HealthTimeouts,
     now: Tick,
     reports: BTreeMap<HostId, TunnelReports>,
     /// Hosts with an open session whose last report is outdated.
     stale: BTreeSet<HostId>,
+    unreachable: BTreeSet<PoolId>,
+    joined: BTreeSet<PoolLink>,
+    /// The lost paths between pools.
+    lost_across: Vec<(PoolLink, [HostId; 2], Tick)>,
     judge_again: BTreeSet<Tick>,
 }
 
@@ -157,6 +120,54 @@ impl Judge<'_> {
         let also_stale: Vec<HostId> =
             answering.filter(|(_, its)| sees_no_other(its)).map(|(host, _)| *host).collect();
         self.stale.extend(also_stale);
+    }
+
+    /// A host that does not answer has lost all tunnels, and an outdated report proves nothing.
+    fn is_witness(&self, host: HostId) -> bool {
+        self.evidence.answers(host) && !self.stale.contains(&host)
+    }
+
+    /// A pool of one host has no roles to keep, so its failure is that of the host.
+    fn find_unreachable(&mut self) {
+        let mut pools: BTreeMap<PoolId, (usize, bool)> = BTreeMap::new();
+        for host in self.state.hosts().values().filter(|host| host.is_participant()) {
+            let (size, has_witness) = pools.entry(host.pool).or_default();
+            (*size, *has_witness) = (*size + 1, *has_witness || self.is_witness(host.id));
+        }
+        if pools.values().any(|(_, has_witness)| *has_witness) {
+            pools.retain(|_, (size, has_witness)| *size > 1 && !*has_witness);
+            self.unreachable = pools.into_keys().collect();
+        }
+    }
+
+    fn is_unreachable(&self, host: HostId) -> bool {
+        self.state.pool_of(host).is_some_and(|pool| self.unreachable.contains(&pool))
+    }
+
+    /// Drops the losses that other pools report of a host which still connects its own pool. Of an unreachable
+    /// pool there are no other reports.
+    fn discount_other_pools(&mut self) {
+        let mut all = std::mem::take(&mut self.reports);
+        for (host, reports) in all.iter_mut().filter(|(_, it)| it.lost > it.lost_inside) {
+            let own = self.evidence.hosts.get(host).into_iter().flat_map(|its| &its.paths);
+            let mut up = own.filter(|(_, path)| matches!(path, Path::Up { .. }));
+            let connects =
+                reports.up_inside > 0 || up.any(|(peer, _)| self.state.pool_link(*host, *peer).is_none());
+            if connects && reports.lost_inside <= reports.up_inside && !self.is_unreachable(*host) {
+                reports.lost = reports.lost_inside;
+            }
+        }
+        self.reports = all;
+    }
+
+    fn apart(&self, verdicts: &BTreeMap<HostId, Verdict>) -> BTreeMap<PoolLink, Tick> {
+        let mut apart = BTreeMap::new();
+        for &(link, ends, since) in self.lost_across.iter().filter(|(link, ..)| !self.joined.contains(link)) {
+            if ends.iter().all(|end| verdicts.get(end).is_some_and(Verdict::is_able)) {
+                apart.entry(link).and_modify(|last| *last = since.max(*last)).or_insert(since);
+            }
+        }
+        apart
     }
 
     /// Merges the reports of both ends for each pair of hosts with a tunnel.
@@ -224,17 +235,20 @@ impl Judge<'_> {
             )
             | (HostPath::Up { .. } | HostPath::Pending { .. }, _) => true,
         };
-        // A host that does not answer has lost all tunnels, and an outdated report proves nothing.
-        let is_witness = of_peer.is_some() && !self.stale.contains(&peer);
+        let (is_witness, link) = (self.is_witness(peer), self.state.pool_link(host, peer));
         let reports = self.reports.entry(host).or_default();
         match *host_path {
             HostPath::Up { since } if is_witness => {
+                self.joined.extend(link);
                 reports.up += 1;
+                reports.up_inside += usize::from(link.is_none());
                 reports.up_since = Some(reports.up_since.map_or(since, |known| known.min(since)));
             }
             HostPath::Up { .. } => {}
             HostPath::Lost { since } if is_witness && is_news => {
+                self.lost_across.extend(link.map(|link| (link, [host, peer], since)));
                 reports.lost += 1;
+                reports.lost_inside += usize::from(link.is_none());
                 reports.lost_since = reports.lost_since.max(since);
                 reports.agreeing_since =
                     reports.agreeing_since.max(of_peer.and_then(|its| its.agreeing_since));
@@ -252,7 +266,10 @@ impl Judge<'_> {
         } else {
             self.weigh(seen, reports)
         };
-        let given_up = seen.given_up.as_ref().filter(|_| reports.up_since.is_none() && !verdict.is_dead());
+        let is_unreachable = verdict.has_failed() && !seen.is_down_in_pool && self.is_unreachable(host);
+        let verdict = if is_unreachable { Verdict::Unreachable } else { verdict };
+        let is_dead = matches!(verdict, Verdict::Dead(_));
+        let given_up = seen.given_up.as_ref().filter(|_| reports.up_since.is_none() && !is_dead);
         let verdict = given_up.map_or(verdict, |why| Verdict::Dead(why.clone()));
         match (verdict, &seen.blocked) {
             (Verdict::Able { .. }, Some(why)) => Verdict::Doubtful(why.clone()),

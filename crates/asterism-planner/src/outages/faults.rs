@@ -1,13 +1,13 @@
-//! Which hosts and links have failed at one moment.
+//! Which hosts, pools and links have failed at one moment.
 
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
 };
 
-use asterism_model::{HostId, NetworkState, PoolId, history::Fault};
+use asterism_model::{FeatureLevel, HostId, NetworkState, PoolId, PoolLink, history::Fault};
 
-use crate::{Evidence, HealthTimeouts, Path, SessionEvidence, Tick, Verdict, judge};
+use crate::{Evidence, HealthTimeouts, Path, SessionEvidence, Tick, Verdict, Verdicts, judge};
 
 /// All tunnels between two hosts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,27 +25,45 @@ type Links = BTreeMap<HostId, BTreeMap<HostId, Link>>;
 pub(super) struct Faults<'a> {
     /// With their causes.
     pub present: BTreeMap<Fault, String>,
+    state: &'a NetworkState,
     evidence: &'a Evidence,
+    verdicts: Verdicts,
+    /// The pools that have answered for so long that each of their hosts should.
+    returned: BTreeSet<PoolId>,
     links: Links,
     connected: BTreeSet<HostId>,
 }
 
 impl<'a> Faults<'a> {
-    pub fn of(state: &NetworkState, evidence: &'a Evidence, timeouts: &HealthTimeouts, now: Tick) -> Self {
-        let (links, verdicts) = (links(evidence, timeouts, now), judge(evidence, timeouts, now));
-        let may_be_connected = main_parts(evidence, &links, Link::Coming);
+    pub fn of(state: &'a NetworkState, evidence: &'a Evidence, timeouts: &HealthTimeouts, now: Tick) -> Self {
+        let (links, verdicts) = (links(evidence, timeouts, now), judge(state, evidence, timeouts, now));
         let used: BTreeSet<&PoolId> = state.networks().values().flat_map(|it| it.pools.keys()).collect();
+        let silence = |host: HostId| match &evidence.hosts.get(&host)?.session {
+            SessionEvidence::Up { .. } => None,
+            SessionEvidence::Down { why, .. } => Some(why),
+            // Hosts of an XCP-ng pool listen only once the pool has a network.
+            SessionEvidence::Awaited { since, why } => {
+                let is_used = state.pool_of(host).is_some_and(|pool| used.contains(&pool));
+                (is_used && *since + timeouts.silence <= now).then_some(why)
+            }
+        };
         let mut present = BTreeMap::new();
-        for (host, seen) in &evidence.hosts {
-            let silence = match &seen.session {
-                SessionEvidence::Up { .. } => None,
-                SessionEvidence::Down { why, .. } => Some(why),
-                // Hosts of an XCP-ng pool listen only once the pool has a network.
-                SessionEvidence::Awaited { since, why } => {
-                    let is_used = state.hosts().get(host).is_some_and(|it| used.contains(&it.pool));
-                    (is_used && *since + timeouts.silence <= now).then_some(why)
+        if state.level() >= FeatureLevel::POOL_LINKS {
+            present.extend(verdicts.apart.keys().map(|link| (Fault::Apart(*link), String::new())));
+            for pool in &verdicts.unreachable {
+                let hosts = || state.hosts_of(*pool).map(|host| host.id);
+                let has_lost =
+                    |host| links.get(&host).is_some_and(|its| its.values().any(|it| *it == Link::Down));
+                if hosts().any(|host| silence(host).is_some() || has_lost(host)) {
+                    let faults = hosts().map(Fault::Unseen).chain([Fault::Unreachable(*pool)]);
+                    present.extend(faults.map(|fault| (fault, String::new())));
                 }
-            };
+            }
+        }
+        let open = state.history().outages.iter().map(|outage| outage.fault);
+        let expected = expected_links(state, &links, &present.keys().copied().chain(open).collect());
+        let may_be_connected = main_parts(evidence, &expected, Link::Coming);
+        for host in evidence.hosts.keys() {
             let has_links = links.contains_key(host);
             if let Verdict::Dead(why) = verdicts.of(*host)
                 && has_links
@@ -53,7 +71,7 @@ impl<'a> Faults<'a> {
                 present.insert(Fault::Lost(*host), why.clone());
             } else if has_links && !may_be_connected.contains(host) {
                 present.insert(Fault::Lost(*host), "no working tunnels lead to it".into());
-            } else if let Some(why) = silence {
+            } else if let Some(why) = silence(*host) {
                 present.insert(Fault::Silent(*host), why.clone());
             }
         }
@@ -61,7 +79,11 @@ impl<'a> Faults<'a> {
             let down = peers.range(host..).filter(|(_, link)| **link == Link::Down);
             present.extend(down.map(|(peer, _)| (Fault::Link(*host, *peer), String::new())));
         }
-        Self { present, evidence, connected: main_parts(evidence, &links, Link::Up), links }
+        let is_old = |session: &SessionEvidence| matches!(*session, SessionEvidence::Up { since } if since + timeouts.silence <= now);
+        let returned = evidence.hosts.iter().filter(|(_, seen)| is_old(&seen.session));
+        let returned = returned.filter_map(|(host, _)| state.pool_of(*host)).collect();
+        let connected = main_parts(evidence, &expected, Link::Up);
+        Self { present, state, evidence, verdicts, returned, connected, links }
     }
 
     pub fn is_over(&self, fault: Fault) -> bool {
@@ -69,6 +91,24 @@ impl<'a> Faults<'a> {
         match fault {
             _ if self.present.contains_key(&fault) => false,
             Fault::Silent(host) => self.evidence.answers(host),
+            Fault::Unreachable(pool) => {
+                let mut hosts = self.state.hosts_of(pool).peekable();
+                hosts.peek().is_none() || hosts.any(|host| self.evidence.answers(host.id))
+            }
+            Fault::Unseen(host) => {
+                self.evidence.answers(host)
+                    || self.state.pool_of(host).is_some_and(|it| self.returned.contains(&it))
+            }
+            Fault::Apart(link) => {
+                // Or no tunnel needs the link any more.
+                let is_unused = |host: HostId| {
+                    let mut peers = self.links.get(&host).into_iter().flat_map(BTreeMap::keys);
+                    (is_settled(host) || matches!(self.verdicts.of(host), Verdict::Dead(_)))
+                        && peers.all(|peer| self.state.pool_link(host, *peer) != Some(link))
+                };
+                let mut hosts = link.pools().into_iter().flat_map(|pool| self.state.hosts_of(pool));
+                self.verdicts.joined.contains(&link) || hosts.all(|host| is_unused(host.id))
+            }
             Fault::Lost(host) => self.links.get(&host).map_or(is_settled(host), |peers| {
                 self.connected.contains(&host) && peers.values().any(|link| *link == Link::Up)
             }),
@@ -78,6 +118,24 @@ impl<'a> Faults<'a> {
             },
         }
     }
+}
+
+/// The faults that explain why tunnels between two pools are down.
+pub(super) fn causes_of(link: PoolLink) -> [Fault; 3] {
+    let [one, other] = link.pools().map(Fault::Unreachable);
+    [one, other, Fault::Apart(link)]
+}
+
+/// The links without those that the faults of pools explain. No host is lost for lack of these.
+fn expected_links(state: &NetworkState, links: &Links, faults: &BTreeSet<Fault>) -> Links {
+    let is_explained = |link| causes_of(link).iter().any(|cause| faults.contains(cause));
+    let mut expected = links.clone();
+    for (host, peers) in &mut expected {
+        peers.retain(|peer, link| {
+            *link == Link::Up || !state.pool_link(*host, *peer).is_some_and(is_explained)
+        });
+    }
+    expected
 }
 
 fn links(evidence: &Evidence, timeouts: &HealthTimeouts, now: Tick) -> Links {

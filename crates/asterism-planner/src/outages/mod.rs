@@ -1,4 +1,4 @@
-//! Decides when an outage of a host or link has begun or ended, for the history (ADR 44).
+//! Decides when an outage of a host, pool or link has begun or ended, for the history (ADR 44).
 //!
 //! It compares the evidence with the outages that the state lists, so a new leader continues them.
 
@@ -6,10 +6,10 @@ mod faults;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use asterism_model::{HostId, NetworkState, history::Fault};
+use asterism_model::{NetworkState, history::Fault};
 
 use crate::{Evidence, FlapDamping, HealthTimeouts, Tick, timing};
-use faults::Faults;
+use faults::{Faults, causes_of};
 
 /// While this many outages last, further links are not recorded. A split mesh can have far more.
 const MAX_LINKS: usize = 200;
@@ -23,7 +23,7 @@ pub enum OutageChange {
     Ended {
         at: Tick,
     },
-    /// Its host was removed from the cluster, which has its own event.
+    /// Its host or pool was removed from the cluster, which has its own event.
     Dropped,
 }
 
@@ -48,15 +48,9 @@ impl OutageTracker {
     ) -> Vec<(Fault, OutageChange)> {
         let faults = Faults::of(state, evidence, timeouts, now);
         let open: BTreeSet<Fault> = state.history().outages.iter().map(|outage| outage.fault).collect();
-        let is_lost = |host: &HostId| {
-            let lost = Fault::Lost(*host);
-            faults.present.contains_key(&lost) || open.contains(&lost)
-        };
-        let exists = |fault: &Fault| hosts(*fault).iter().all(|host| state.hosts().contains_key(host));
-        // A lost host explains its silence and its links.
-        let is_news = |fault: &&Fault| {
-            !open.contains(fault) && (matches!(fault, Fault::Lost(_)) || !hosts(**fault).iter().any(is_lost))
-        };
+        let exists = |fault: &Fault| exists(state, *fault);
+        let is_known = |fault: &Fault| faults.present.contains_key(fault) || open.contains(fault);
+        let is_news = |fault: &&Fault| !open.contains(fault) && !causes(state, **fault).iter().any(is_known);
         for (recorded, since) in self.ending.iter().filter(|(fault, _)| !open.contains(fault)) {
             self.flaps.entry(*recorded).or_default().add(*since, now);
         }
@@ -66,7 +60,7 @@ impl OutageTracker {
 
         let mut changes = Vec::new();
         for (fault, at) in self.beginning.iter().filter(|(_, at)| **at + timing::OUTAGE_SHORTEST <= now) {
-            if fault.host().is_some() || open.len() + changes.len() < MAX_LINKS {
+            if !matches!(fault, Fault::Link(..)) || open.len() + changes.len() < MAX_LINKS {
                 changes.push((*fault, OutageChange::Began { at: *at, cause: faults.present[fault].clone() }));
             }
         }
@@ -86,10 +80,29 @@ impl OutageTracker {
     }
 }
 
-fn hosts(fault: Fault) -> [HostId; 2] {
+/// Whether its hosts and pools are still in the cluster.
+fn exists(state: &NetworkState, fault: Fault) -> bool {
+    let (has_host, has_pool) = (|id| state.hosts().contains_key(&id), |id| state.pools().contains_key(&id));
     match fault {
-        Fault::Lost(host) | Fault::Silent(host) => [host, host],
-        Fault::Link(host, peer) => [host, peer],
+        Fault::Lost(host) | Fault::Silent(host) | Fault::Unseen(host) => has_host(host),
+        Fault::Link(host, peer) => has_host(host) && has_host(peer),
+        Fault::Unreachable(pool) => has_pool(pool),
+        Fault::Apart(link) => link.pools().into_iter().all(has_pool),
+    }
+}
+
+/// The faults that explain this one, which is then not recorded.
+fn causes(state: &NetworkState, fault: Fault) -> Vec<Fault> {
+    let of_host = |host| [Fault::Lost(host), Fault::Unseen(host)];
+    match fault {
+        Fault::Unreachable(_) | Fault::Unseen(_) => Vec::new(),
+        Fault::Apart(link) => link.pools().map(Fault::Unreachable).into(),
+        Fault::Lost(host) => Vec::from_iter(state.pool_of(host).map(Fault::Unreachable)),
+        Fault::Silent(host) => of_host(host).into(),
+        Fault::Link(host, peer) => {
+            let of_pools = state.pool_link(host, peer).into_iter().flat_map(causes_of);
+            of_pools.chain(of_host(host)).chain(of_host(peer)).collect()
+        }
     }
 }
 

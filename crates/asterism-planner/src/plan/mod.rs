@@ -59,7 +59,7 @@ struct Planner<'a> {
 
 impl<'a> Planner<'a> {
     fn new(state: &'a NetworkState, evidence: &'a Evidence, timeouts: &'a HealthTimeouts, now: Tick) -> Self {
-        let verdicts = judge(evidence, timeouts, now);
+        let verdicts = judge(state, evidence, timeouts, now);
         let allocated = state.topologies().values().flat_map(Topology::vnis);
         let requested = state.networks().values().filter_map(|network| network.requested_vni);
         // If two tunnels have the same key and the same ends, the switch gives the frames of both to one of

@@ -24,7 +24,7 @@ impl Reconciler {
             self.pools.take_report_outcome(&self.context, *pool, &outcome, now);
         } else if let Operation::RecordPoolReport { pool, report, .. } = operation {
             self.pools.take_trust_outcome(&self.context, *pool, *report, &outcome, now);
-        } else if let Operation::LimitBfd { .. } = operation {
+        } else if let Operation::LimitBfd { .. } | Operation::SetBfdMultiplier { .. } = operation {
             // It is proposed again later if necessary.
         } else if let Some(report) = Report::of(operation) {
             if outcome != ProposalOutcome::Applied {

@@ -12,7 +12,7 @@
 //! | `base` | events and actions, the replicated state, proposals |
 //! | `hosts` | a lane for each host: session, picture, fence, one transaction at a time |
 //! | `planning` | when to plan, and with which evidence |
-//! | `overload` | slower BFD for a switch that does not keep up |
+//! | `overload` | slower BFD for a switch that does not keep up, or a link that loses packets |
 //! | `loops` | withholds tunnels that might close a loop |
 //! | `ipsec` | carriers: repair and new keys |
 //! | `readdressing` | new addresses at both ends of a tunnel together |

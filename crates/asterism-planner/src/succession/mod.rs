@@ -10,8 +10,8 @@
 //! | when | then |
 //! |---|---|
 //! | no star | `c` := the preferred host if available, else the best available host |
-//! | `c` is dead, has left, or has no path to the root while `s` has one | `c` := `s` unless `s` is dead, else as above; end the drain; keep `next` if an operator requested it |
-//! | the same, and no host is available | keep `c`; if `c` has left, remove the star |
+//! | `c` is dead, has left, or has no path to the root while those of `s` are stable | `c` := `s` unless `s` is dead, else as above; end the drain; keep `next` if an operator requested it |
+//! | the same, and no host is available, or the pool is unreachable | keep `c`; if `c` has left, remove the star |
 //! | `next` is dead, has left, or is disabled | clear `next`, end the drain, choose `g` again |
 //! | `g` = `c` | clear `next`, end any drain of `c`; dual: keep `s` if available or doubtful, else take the best available host; single: no `s` |
 //! | `s` must change, and is missing, dead or has left | replace `s` at once |
@@ -32,7 +32,8 @@
 //!
 //! | when | then |
 //! |---|---|
-//! | `a` has no star, or its center is still dead after the star's steps | `a` := `b` if `b` works, else the preferred pool, else the best available pool |
+//! | `a` is unreachable, and no other pool needs a root | keep `a` |
+//! | `a` has no star, its center is still dead after the star's steps, or it is apart from two or more pools and joined to none | `a` := `b` if `b` works, else the preferred pool, else the best available pool |
 //! | `b` has left the network, or its center is dead | clear `next` |
 //! | tunnels from `b`'s center and standby to those of other pools are not all up | no drain; wait |
 //! | not drained yet | announce it, as above |

@@ -1,11 +1,12 @@
 //! The next step of a network's pool-center. See the table in [`crate::succession`].
 
-use asterism_model::{Cause, Choice, Host, HostId, NextPool, PoolId, Timestamp, Topology};
+use asterism_model::{Cause, Choice, Host, HostId, NextPool, PoolId, PoolLink, Shape, Timestamp, Topology};
 
 use super::{Step, Succession};
 use crate::{
-    Finding, Verdict,
+    Finding, Tick, Verdict,
     finding::{Motion, Wait},
+    timing,
 };
 
 /// The current and the next pool-center.
@@ -19,11 +20,18 @@ impl Succession<'_> {
     pub fn step_pool_center(&self) -> Step<Centers> {
         let next = self.topology.next_pool.filter(|next| self.pool_works(next.pool));
         let current = self.topology.pool_center.as_ref();
-        let Some(center) = current.filter(|choice| self.pool_works(choice.holder)) else {
-            return self.elect_pool(next);
+        let stays = |pool| self.pool_works(pool) || self.stays_unreachable(pool, next);
+        let Some(center) = current.filter(|choice| stays(choice.holder)) else {
+            return self.elect_pool(next, |_| true);
         };
         let next = next.filter(|next| next.pool != center.holder);
         let mut step = Step::to(Centers { center: Some(center.clone()), next: None });
+        match self.isolated_from(center.holder) {
+            Some(at) if at <= self.election.now => {
+                return self.elect_pool(next, |pool| self.may_connect(pool));
+            }
+            later => step.look_again = later,
+        }
         if let Some(next) = self.next_pool(center.holder, next, &mut step) {
             self.approach_pool(center.holder, next, &mut step);
         }
@@ -43,30 +51,76 @@ impl Succession<'_> {
         self.pool_works(pool) && center.is_some_and(|center| self.election.verdicts.of(center).is_able())
     }
 
+    fn able_others(&self, pool: PoolId) -> impl Iterator<Item = PoolId> {
+        self.topology.stars.keys().copied().filter(move |other| *other != pool && self.is_able(*other))
+    }
+
+    /// Whether the pool-center is unreachable and keeps its role: its standby still connects the pools, or no
+    /// other pool needs a root. A pool needs one to reach a third pool, and for a planned move.
+    fn stays_unreachable(&self, pool: PoolId, next: Option<NextPool>) -> bool {
+        let stars = &self.topology.stars;
+        let is_unreachable = self.election.verdicts.unreachable.contains(&pool);
+        let Some(star) = stars.get(&pool).filter(|_| is_unreachable) else { return false };
+        let needs_root = |other: PoolId| {
+            self.network.shape == Shape::OneStar
+                || stars[&other].next.is_some()
+                || self.preferred_pool() == Some(other)
+                || stars.keys().any(|third| *third != other && self.pool_works(*third))
+        };
+        let has_standby = star.standby.is_some_and(|standby| self.works(standby, pool));
+        next.is_none() && (has_standby || !self.able_others(pool).any(needs_root))
+    }
+
+    /// When to replace a working pool-center that is apart from all other pools, so that these reach each
+    /// other. A gateway's pool stays, since its own VMs would lose the VLAN.
+    fn isolated_from(&self, pool: PoolId) -> Option<Tick> {
+        let (apart, state) = (&self.election.verdicts.apart, self.members.state());
+        if apart.is_empty() || self.election.gateway.is_some_and(|(its_pool, _)| its_pool == pool) {
+            return None;
+        }
+        let from = |other| {
+            let link = PoolLink::between(pool, other)?;
+            let seen = |pool| self.election.evidence.hosts.get(&self.star_center(pool)?);
+            let since = *apart.get(&link)?;
+            let lost = seen(pool)?.lost_from(since, seen(other)?.agreeing_since, self.election.timeouts);
+            Some(lost.max(since + timing::cut_off(state.bfd_multiplier(link).is_some())))
+        };
+        let last = self.able_others(pool).map(from).collect::<Option<Vec<Tick>>>()?.into_iter().max();
+        last.filter(|_| self.able_others(pool).any(|other| self.may_connect(other)))
+    }
+
+    /// Whether there is a pool from which this one is not known to be apart.
+    fn may_connect(&self, pool: PoolId) -> bool {
+        let mut links = self.able_others(pool).filter_map(|other| PoolLink::between(pool, other));
+        links.any(|link| !self.election.verdicts.apart.contains_key(&link))
+    }
+
     /// There is no pool-center, or it has failed.
-    fn elect_pool(&self, next: Option<NextPool>) -> Step<Centers> {
+    fn elect_pool(&self, next: Option<NextPool>, is_candidate: impl Fn(PoolId) -> bool) -> Step<Centers> {
         let stars = &self.topology.stars;
         let current = self.topology.pool_center.as_ref();
         let cause = match current {
             None => Cause::First,
             Some(choice) if !stars.contains_key(&choice.holder) => Cause::Removed,
+            Some(choice) if self.pool_works(choice.holder) => Cause::CutOff,
             Some(_) => Cause::Dead,
         };
-        let preferred = self.preferred_pool().filter(|pool| self.is_able(*pool));
-        let able = stars.keys().filter(|pool| self.is_able(**pool));
+        let preferred = self.preferred_pool().filter(|pool| self.is_able(*pool) && is_candidate(*pool));
+        let able = stars.keys().filter(|pool| self.is_able(**pool) && is_candidate(**pool));
         let missing_paths = |pool| self.star_center(pool).map(|center| self.missing_paths(center));
         let best =
             able.min_by_key(|pool| (missing_paths(**pool), self.election.load.pool(**pool), **pool)).copied();
         let kept = current.filter(|choice| stars.contains_key(&choice.holder));
         let of = |holder, cause| Choice { holder, cause, since: Timestamp::default(), evidence: None };
-        let center = match (next.map(|next| next.pool), preferred, best, kept) {
-            (Some(next), ..) => Some(of(next, cause)),
-            (None, Some(preferred), ..) => Some(of(preferred, Cause::Preferred)),
-            (None, None, Some(best), _) => Some(of(best, cause)),
-            (None, None, None, Some(choice)) => Some(choice.clone()),
-            // A network needs a pool-center, even if its star-center is doubtful.
-            (None, None, None, None) => stars.keys().next().map(|pool| of(*pool, cause)),
-        };
+        let center =
+            match (next.map(|next| next.pool).filter(|pool| is_candidate(*pool)), preferred, best, kept) {
+                (Some(next), ..) => Some(of(next, cause)),
+                (None, Some(preferred), ..) => Some(of(preferred, Cause::Preferred)),
+                (None, None, Some(best), _) => Some(of(best, cause)),
+                (None, None, None, Some(choice)) => Some(choice.clone()),
+                // A network needs a pool-center, even if its star-center is doubtful.
+                (None, None, None, None) => stars.keys().next().map(|pool| of(*pool, cause)),
+            };
         Step::to(Centers { center, next: None })
     }
 
@@ -101,7 +155,7 @@ impl Succession<'_> {
                     step.look_again(*since + grace);
                     format!("its star-center takes over once it has been available for {grace:?}")
                 }
-                Some(verdict @ (Verdict::Doubtful(_) | Verdict::Dead(_))) => {
+                Some(verdict @ (Verdict::Doubtful(_) | Verdict::Unreachable | Verdict::Dead(_))) => {
                     format!("its star-center is {verdict}")
                 }
             };

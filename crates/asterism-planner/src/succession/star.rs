@@ -83,7 +83,9 @@ impl Succession<'_> {
         mut step: Step<Option<Star>>,
     ) -> Step<Option<Star>> {
         let old = star.center.holder;
-        let standby = star.standby.filter(|standby| self.works(*standby, pool));
+        // Nothing could be written there, and the choice would interrupt the pool when it returns.
+        let is_kept = self.election.verdicts.unreachable.contains(&pool) && failure.cause != Cause::Removed;
+        let standby = star.standby.filter(|standby| !is_kept && self.works(*standby, pool));
         let successor = standby.or_else(|| self.elect(pool, Some(old)).map(|(host, _)| host));
         let Some(successor) = successor else {
             if self.host(old).is_none() {

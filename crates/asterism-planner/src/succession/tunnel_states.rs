@@ -5,7 +5,7 @@
 
 use asterism_model::{BfdState, Host, HostId, PrivateNetwork, Topology, Uplinks};
 
-use crate::{elect::Election, links::Fabric, participants::Participants};
+use crate::{Tick, elect::Election, links::Fabric, participants::Participants, timing};
 
 /// The tunnels of one network.
 pub(super) struct TunnelStates<'a> {
@@ -127,21 +127,41 @@ impl TunnelStates<'_> {
             .any(|head| self.election.evidence.lost_since(center, head).is_some())
     }
 
-    /// Whether a live star-center has had no path to the root for some time although its standby has one.
-    /// `Err` contains the earliest time at which this will be the case.
-    pub fn is_cut_off(&self, center: &Host, standby: &Host) -> Result<bool, crate::Tick> {
-        let (fabric, evidence) = (self.fabric(), self.election.evidence);
-        let uplinks = fabric.uplinks(center);
-        let lost: Option<Vec<crate::Tick>> =
-            uplinks.iter().map(|uplink| evidence.lost_since(center.id, *uplink)).collect();
-        let Some(last) = lost.and_then(|lost| lost.into_iter().max()) else { return Ok(false) };
-        let of_standby = fabric.uplinks(standby).into_iter().filter(|uplink| *uplink != center.id);
-        if !of_standby.into_iter().any(|uplink| evidence.is_joined(standby.id, uplink)) {
-            return Ok(false);
+    /// Whether a live star-center has had no path to the root for some time, while those of its standby were
+    /// stable. A link that fails, returns or loses packets does so for both, but not at the same moment. `Err`
+    /// contains the earliest time at which this will be the case.
+    pub fn is_cut_off(&self, center: &Host, standby: &Host) -> Result<bool, Tick> {
+        match self.cut_off_from(center, standby) {
+            Some(from) if self.election.now < from => Err(from),
+            from => Ok(from.is_some()),
         }
-        let Some(seen) = evidence.hosts.get(&center.id) else { return Ok(false) };
+    }
+
+    fn cut_off_from(&self, center: &Host, standby: &Host) -> Option<Tick> {
+        let (fabric, evidence, state) = (self.fabric(), self.election.evidence, self.members.state());
+        let uplinks = fabric.uplinks(center);
+        let lost = uplinks.iter().map(|uplink| evidence.lost_since(center.id, *uplink));
+        let lost = lost.collect::<Option<Vec<Tick>>>()?.into_iter().max()?;
+        // The time from which the standby's path to this host proves that the link works.
+        let proven_from = |above: HostId| {
+            let up = evidence.joined_since(standby.id, above)?;
+            let tunnel = evidence.view(self.network.id, above).and_then(|view| view.evidence(standby.id));
+            let link = state.pool_link(standby.id, above);
+            let is_lossy =
+                standby.min_bfd_ms > 0 || link.and_then(|link| state.bfd_multiplier(link)).is_some();
+            let stable = tunnel.filter(|it| it.failures > 0).map_or(up, |_| up + timing::STABLE_TUNNEL);
+            Some(stable.max(up.max(lost) + timing::cut_off(is_lossy)))
+        };
+        let above = fabric.uplinks(standby).into_iter();
+        let above = above.filter(|it| *it != center.id && self.election.failure(*it).is_none());
+        let proven = Vec::from_iter(above.map(|above| (above, proven_from(above))));
+        let first = proven.iter().filter_map(|(_, from)| *from).min()?;
+        // If a path of the standby is down too, the other one may just have been lucky.
+        let lucky = |above| {
+            evidence.lost_since(standby.id, above).map(|since| since.max(first) + timing::STABLE_TUNNEL)
+        };
+        let proven = proven.into_iter().filter_map(|(above, from)| from.or_else(|| lucky(above))).max()?;
         let agreeing = uplinks.iter().filter_map(|uplink| evidence.hosts.get(uplink)?.agreeing_since).max();
-        let from = seen.lost_from(last, agreeing, self.election.timeouts);
-        if self.election.now >= from { Ok(true) } else { Err(from) }
+        Some(proven.max(evidence.hosts.get(&center.id)?.lost_from(lost, agreeing, self.election.timeouts)))
     }
 }

@@ -72,6 +72,20 @@ pub const ALARM_WINDOW: Duration = secs(60);
 /// After this time, a host that was slowed down tries the next shorter BFD interval.
 pub const OVERLOAD_RETRY: Duration = secs(3600);
 
+// Links between pools.
+
+/// How long a live center or pool-center must be cut off from other pools before it is replaced. A tunnel
+/// that has only lost some packets is up again sooner.
+pub const CUT_OFF: Duration = secs(3);
+/// The same if a link loses packets, or BFD is slowed down. Tunnels then fail and return at different times.
+pub const CUT_OFF_WITH_LOSS: Duration = secs(30);
+/// After this time, a link that lost packets tries the next lower multiplier. Each try doubles it.
+pub const LOSSY_LINK_RETRY: Duration = secs(600);
+
+pub(crate) const fn cut_off(is_lossy: bool) -> Duration {
+    if is_lossy { CUT_OFF_WITH_LOSS } else { CUT_OFF }
+}
+
 // IPsec.
 
 /// How long an encrypted connection may be down before its carriers are re-created. Each attempt doubles

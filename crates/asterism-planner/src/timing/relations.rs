@@ -46,6 +46,9 @@ const _: () = {
 
     within(&[BFD_START, BFD_REPORT], FALSE_ALARM, "no tunnel could return soon enough to be a false alarm");
     within(&[ALARM_WINDOW], OVERLOAD_RETRY, "BFD would speed up while old alarms count");
+    within(&[ALARM_WINDOW], LOSSY_LINK_RETRY, "a multiplier would fall while old alarms count");
+    within(&[BFD_START], CUT_OFF, "a link that returns would move the center whose tunnels come up last");
+    within(&[STABLE_TUNNEL], CUT_OFF_WITH_LOSS, "a lossy link would move a center sooner than a good one");
     within(&[fabric, PROGRAMMING], OUTAGE_SHORTEST, "each election would be recorded as outages of links");
 
     within(&[IKE_COLLISION], IPSEC_TIMEOUT, "a repair would interrupt daemons that are about to connect");

@@ -91,7 +91,7 @@ impl Inspector<'_> {
         let works = |host: HostId| {
             let seen = self.view.evidence.hosts.get(&host).filter(|seen| seen.answers());
             seen.is_some_and(|seen| !seen.blocked_networks.contains_key(&network.id))
-                && !self.verdicts.of(host).is_dead()
+                && !self.verdicts.of(host).has_failed()
         };
         if !works(host) || !works(peer) {
             return;

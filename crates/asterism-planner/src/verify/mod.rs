@@ -71,6 +71,8 @@ pub struct Problem {
     pub remedy: String,
     /// The VM ports on `host` that it is limited to; empty if it concerns all.
     pub ports: Vec<String>,
+    /// The unreachable pool, or the two pools of a link, that this problem is about or follows from.
+    pub pools: Vec<PoolId>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -131,6 +133,12 @@ pub enum Kind {
     DuplicateMac,
     /// The network's gateway is down, has no standby, or has a larger MTU.
     Gateway,
+    /// No host of a pool answers.
+    PoolUnreachable,
+    /// Two pools work, and all tunnels between them are down.
+    PoolsApart,
+    /// The leader has raised the BFD multiplier between two pools.
+    LossyLink,
 }
 
 /// Checks one network, or all.
@@ -144,7 +152,7 @@ pub fn verify(state: &NetworkState, view: View<'_>, only: Option<NetworkId>) -> 
 
 fn verify_within(state: &NetworkState, view: View<'_>, scope: &Scope) -> Verification {
     let targets = Targets::of(state);
-    let verdicts = judge(view.evidence, view.timeouts, view.now);
+    let verdicts = judge(state, view.evidence, view.timeouts, view.now);
     let networks: Vec<&PrivateNetwork> =
         state.networks().values().filter(|network| scope.contains(network.id)).collect();
     let mut inspector = Inspector {
@@ -161,9 +169,10 @@ fn verify_within(state: &NetworkState, view: View<'_>, scope: &Scope) -> Verific
         inspector.found.hosts += 1;
         inspector.inspect_host(host, &networks);
     }
-    for network in networks {
+    for network in &networks {
         inspector.inspect_network(network);
     }
+    inspector.inspect_pools(&networks);
     inspector.found.problems.sort();
     inspector.found
 }
@@ -374,7 +383,7 @@ impl Inspector<'_> {
 }
 
 /// The subject of a finding.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 struct Place {
     network: Option<NetworkId>,
     pool: Option<PoolId>,
@@ -385,7 +394,18 @@ struct Place {
 impl Place {
     fn problem(self, severity: Severity, kind: Kind, text: String, remedy: String) -> Problem {
         let Self { network, pool, host, peer } = self;
-        Problem { severity, network, host, peer, kind, pool, text, remedy, ports: Vec::new() }
+        Problem {
+            severity,
+            network,
+            host,
+            peer,
+            kind,
+            pool,
+            text,
+            remedy,
+            ports: Vec::new(),
+            pools: Vec::new(),
+        }
     }
 
     fn host(host: HostId) -> Self {
@@ -412,5 +432,6 @@ impl Place {
 mod gateway;
 mod links;
 mod pending;
+mod pools;
 mod stars;
 mod traffic;

@@ -31,13 +31,15 @@ pub fn pending(
         (_, Some(host)) if hosts.contains(&host) => true,
         (Some(network), _) => networks.contains(&network),
         (None, Some(host)) => networks.iter().any(|network| spans_any(network, &BTreeSet::from([host]))),
-        (None, None) => true,
+        // A cause counts through its effects.
+        (None, None) => false,
     };
     let answers = |host: HostId| view.evidence.answers(host);
     let is_seen = |problem: &Problem| {
+        let mut pools = problem.pool.iter().chain(&problem.pools);
         problem.host.is_none_or(answers)
             && problem.peer.is_none_or(answers)
-            && problem.pool.is_none_or(|pool| state.hosts_of(pool).any(|host| answers(host.id)))
+            && pools.all(|pool| state.hosts_of(*pool).any(|host| answers(host.id)))
     };
     let is_converting = |network: NetworkId| {
         let mut findings = view.findings.iter().filter(|finding| finding.network() == network);

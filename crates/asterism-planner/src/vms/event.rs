@@ -48,6 +48,7 @@ impl DuplicateMac {
             text: format!("{} has the same MAC address {} as {}", place(own), self.mac, place(other)),
             remedy: "give one VM another MAC address, or remove the port that a migration left behind".into(),
             ports: vec![own.1.clone()],
+            pools: Vec::new(),
         })
     }
 }

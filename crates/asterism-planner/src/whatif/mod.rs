@@ -125,7 +125,7 @@ pub struct Pairs {
 /// Computes the prediction. `evidence` is what is known about the hosts before the failure; without it, all
 /// are assumed to work.
 pub fn whatif(state: &NetworkState, evidence: Option<&Evidence>, delays: &Delays, kill: &Kill) -> Forecast {
-    let before = Damage::known(evidence, &delays.timeouts);
+    let before = Damage::known(state, evidence, &delays.timeouts);
     let after = before.with(kill);
     let trial = Trial::run(state, evidence, delays, kill, &before);
     let (members, targets) = (Participants::of(state), Targets::of(state));

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use asterism_model::{HostId, NetworkId, PrivateNetwork};
+use asterism_model::{HostId, NetworkId, NetworkState, PrivateNetwork};
 
 use super::{EXAMPLES, Kill};
 use crate::{Evidence, HealthTimeouts, Tick, gateway, judge, links::Fabric, participants::Participants};
@@ -20,11 +20,11 @@ pub(super) struct Damage {
 
 impl Damage {
     /// The state before the failure.
-    pub fn known(evidence: Option<&Evidence>, timeouts: &HealthTimeouts) -> Self {
+    pub fn known(state: &NetworkState, evidence: Option<&Evidence>, timeouts: &HealthTimeouts) -> Self {
         let Some(evidence) = evidence else { return Self::default() };
-        let verdicts = judge(evidence, timeouts, Tick(u64::MAX));
+        let verdicts = judge(state, evidence, timeouts, Tick(u64::MAX));
         let hosts = evidence.hosts.keys().copied();
-        let dead: BTreeSet<HostId> = hosts.filter(|host| verdicts.of(*host).is_dead()).collect();
+        let dead: BTreeSet<HostId> = hosts.filter(|host| verdicts.of(*host).has_failed()).collect();
         let ways =
             evidence.hosts.iter().flat_map(|(host, seen)| seen.paths.keys().map(|peer| way(*host, *peer)));
         let lost = ways.filter(|[one, other]| evidence.lost_since(*one, *other).is_some()).collect();

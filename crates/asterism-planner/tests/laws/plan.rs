@@ -159,11 +159,11 @@ proptest! {
         let newcomer = *after.hosts().keys().last().unwrap();
         evidence.hosts.insert(newcomer, HostEvidence::new(SessionEvidence::Up { since: NOW }));
 
-        let verdicts = judge(&evidence, &HealthTimeouts::default(), NOW);
+        let verdicts = judge(&after, &evidence, &HealthTimeouts::default(), NOW);
         // A host fails a network too where a foreign row has its bridge's name.
         let has_failed = |host: HostId, network: NetworkId| {
             let seen = evidence.hosts.get(&host);
-            verdicts.of(host).is_dead()
+            verdicts.of(host).has_failed()
                 || seen.is_some_and(|seen| seen.blocked_networks.contains_key(&network))
         };
         let works = |host: HostId, network: NetworkId| {

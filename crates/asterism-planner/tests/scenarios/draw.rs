@@ -209,6 +209,8 @@ fn elections(state: &NetworkState, after: u64) -> Vec<String> {
             | EventKind::NetworkRestored { .. }
             | EventKind::NetworkRenamed { .. }
             | EventKind::HostBfdLimited { .. }
+            | EventKind::PoolLinkLossy { .. }
+            | EventKind::PoolLinkReset { .. }
             | EventKind::CertificateRevoked { .. }
             | EventKind::TokenUsed { .. }
             | EventKind::PoolLeaving { .. } => others.push(event.kind.to_string()),

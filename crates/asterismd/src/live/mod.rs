@@ -223,7 +223,7 @@ pub fn health(verdict: &Verdict, lane: Option<&LaneStatus>) -> v1::Health {
         Verdict::Able { .. } => v1::Health::Alive,
         Verdict::Doubtful(_) if answers => v1::Health::Alive,
         Verdict::Doubtful(_) if lane.is_none_or(LaneStatus::is_untried) => v1::Health::Unspecified,
-        Verdict::Doubtful(_) => v1::Health::Unreachable,
+        Verdict::Doubtful(_) | Verdict::Unreachable => v1::Health::Unreachable,
     }
 }
 
@@ -276,10 +276,12 @@ pub fn network_status(
     links.retain(|link| link.kind != LinkKind::Probe);
     let answers = |host| leading.evidence.answers(host);
     let direct = links.iter().filter(|it| it.kind == LinkKind::Direct && answers(it.from) && answers(it.to));
-    let (failover_ms, failover_without_leader_ms) = failover_ms(state, &leading.budget, network, &links);
+    let [failover_ms, failover_without_leader_ms, failover_inside_pools_ms] =
+        failover_ms(state, &leading.budget, network, &links);
     v1::NetworkStatus {
         failover_ms,
         failover_without_leader_ms,
+        failover_inside_pools_ms,
         hosts: count(hosts.len()),
         hosts_programmed: count(programmed),
         hosts_untried: count(
@@ -291,24 +293,28 @@ pub fn network_status(
     }
 }
 
-/// How long traffic stops when a center fails, with and without a leader.
+/// How long traffic stops when a center fails: with a leader, without one, and inside pools.
 fn failover_ms(
     state: &NetworkState,
     budget: &budget::Budget,
     network: &PrivateNetwork,
     links: &[Link<'_>],
-) -> (Option<u32>, Option<u32>) {
+) -> [Option<u32>; 3] {
     let of = |kind| links.iter().filter(move |link| link.kind == kind);
     let noticed = || of(LinkKind::Uplink).map(|link| budget.noticed(network, [link.from, link.to]));
-    let Some(detection) = noticed().map(|it| it.with_leader).max() else { return (None, None) };
+    let Some(detection) = noticed().map(|it| it.with_leader).max() else { return [None; 3] };
     let topology = state.topologies().get(&network.id);
     let root_standby = topology.and_then(|it| it.stars.get(&it.pool_center.as_ref()?.holder)?.standby);
     let backups = of(LinkKind::Backup).filter(|link| is_up(link.state()));
     let protected: BTreeSet<HostId> = backups.map(|link| link.from).chain(root_standby).collect();
     let ms = |time: std::time::Duration| u32::try_from(time.as_millis()).ok();
     if of(LinkKind::Uplink).all(|link| protected.contains(&link.from)) {
-        (ms(detection), noticed().map(|it| it.without_leader).max().and_then(ms))
+        let ends = || of(LinkKind::Uplink).map(|link| [link.from, link.to]);
+        let is_lossy = ends().any(|ends| budget.multiplier(ends).is_some());
+        let inside = ends().filter(|[host, peer]| is_lossy && state.pool_link(*host, *peer).is_none());
+        let inside = inside.map(|ends| budget.noticed(network, ends).with_leader).max();
+        [ms(detection), noticed().map(|it| it.without_leader).max().and_then(ms), inside.and_then(ms)]
     } else {
-        (ms(detection + election_time(&HealthTimeouts::default())), None)
+        [ms(detection + election_time(&HealthTimeouts::default())), None, None]
     }
 }

@@ -47,6 +47,7 @@ fn network() -> NetworkView {
         status: Some(v1::NetworkStatus {
             failover_ms: Some(1500),
             failover_without_leader_ms: None,
+            failover_inside_pools_ms: None,
             hosts: 6,
             hosts_programmed: 5,
             links: 5,

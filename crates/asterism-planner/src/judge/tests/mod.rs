@@ -12,7 +12,7 @@ fn each_case_gets_its_verdicts() {
 
 fn verdicts_at(given: &str, question: &str) -> String {
     let evidence = evidence(given);
-    let verdicts = judge(&evidence, &HealthTimeouts::default(), time_of(question));
+    let verdicts = judge(&NetworkState::default(), &evidence, &HealthTimeouts::default(), time_of(question));
     let mut out = String::new();
     for host in evidence.hosts.keys() {
         let verdict = match verdicts.of(*host) {
@@ -35,7 +35,7 @@ fn cut_at(at: u64, before: impl Fn(&mut BTreeMap<HostId, HostEvidence>)) -> Opti
         h3 up 0: h1 down {at}"
     ));
     before(&mut evidence.hosts);
-    judge(&evidence, &HealthTimeouts::default(), Tick(at + 600)).judge_again
+    judge(&NetworkState::default(), &evidence, &HealthTimeouts::default(), Tick(at + 600)).judge_again
 }
 
 #[test]

@@ -45,8 +45,8 @@ impl Reader {
         }
     }
 
-    fn verdicts(&self, leading: &LeadingView) -> Verdicts {
-        judge(&leading.evidence, &self.timeouts, self.clock.tick())
+    fn verdicts(&self, state: &NetworkState, leading: &LeadingView) -> Verdicts {
+        judge(state, &leading.evidence, &self.timeouts, self.clock.tick())
     }
 
     pub fn settings(&self, view: &View) -> v1::GetSettingsResponse {
@@ -137,7 +137,7 @@ impl Reader {
         request: &v1::GetTopologyRequest,
     ) -> Result<v1::GetTopologyResponse, ApiError> {
         let shown = self.view.borrow().clone();
-        let verdicts = shown.leading.as_ref().map(|leading| self.verdicts(leading));
+        let verdicts = shown.leading.as_ref().map(|leading| self.verdicts(&view.state, leading));
         let networks = convert::list_networks(&view.state, request.network.as_ref())?;
         let inventory = shown.leading.as_ref().map(|leading| Inventory::of(&view.state, leading, false));
         let topologies = networks.into_iter().map(|network| {

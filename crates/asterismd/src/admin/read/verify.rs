@@ -31,7 +31,8 @@ impl Reader {
             if let Some(remedy) =
                 problem.host.and_then(|host| leading.no_answers.get(&host)?.remedy(state, host))
             {
-                problem.remedy = remedy;
+                // The host itself has answered, so it needs its own alarm.
+                (problem.remedy, problem.pools) = (remedy, Vec::new());
             }
         }
         let duplicates = leading.vms.duplicates.iter().filter(|duplicate| {
@@ -75,6 +76,7 @@ fn to_proto(state: &NetworkState, problem: &Problem) -> v1::Problem {
         text: problem.text.clone(),
         remedy: problem.remedy.clone(),
         ports: problem.ports.clone(),
+        pools: problem.pools.iter().map(|pool| state.pool_label(*pool)).collect(),
     }
 }
 
@@ -111,5 +113,8 @@ fn kind(kind: Kind) -> v1::problem::Kind {
         Kind::LeftOut => v1::problem::Kind::LeftOut,
         Kind::DuplicateMac => v1::problem::Kind::DuplicateMac,
         Kind::Gateway => v1::problem::Kind::Gateway,
+        Kind::PoolUnreachable => v1::problem::Kind::PoolUnreachable,
+        Kind::PoolsApart => v1::problem::Kind::PoolsApart,
+        Kind::LossyLink => v1::problem::Kind::LossyLink,
     }
 }

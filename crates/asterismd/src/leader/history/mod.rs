@@ -100,12 +100,14 @@ impl Historian {
                 OutageChange::Began { at, cause } => {
                     let outage =
                         Outage { fault, since: self.clock.wall_at(at), vms: vms(state, view, fault) };
-                    report.of_outages.push(wording::began(state, &directory, &outage, &cause));
+                    report.of_outages.extend(wording::began(state, &directory, &outage, &cause));
                     report.begun.push(Arc::new(outage));
                 }
                 OutageChange::Ended { at } => {
                     let (outage, end) = (open.iter().find(|it| it.fault == fault), self.clock.wall_at(at));
-                    report.of_outages.extend(outage.map(|it| wording::ended(state, &directory, it, end)));
+                    report
+                        .of_outages
+                        .extend(outage.and_then(|it| wording::ended(state, &directory, it, end)));
                     report.ended.insert(fault);
                 }
                 OutageChange::Dropped => drop(report.ended.insert(fault)),
@@ -133,9 +135,11 @@ impl Historian {
 }
 
 fn vms(state: &NetworkState, view: &LeadingView, fault: Fault) -> Vec<LastVm> {
-    let Some(lane) = fault.host().and_then(|host| view.lane(host)) else { return Vec::new() };
-    let earlier = state.history().outages.iter().find(|outage| outage.fault.host() == fault.host());
-    let ports = last_ports(lane, earlier.map(Arc::as_ref)).filter(VmPort::has_device);
+    let of_pool = state.hosts().values().filter(|host| fault == Fault::Unreachable(host.pool));
+    let lanes = of_pool.map(|host| host.id).chain(fault.host()).filter_map(|host| view.lane(host));
+    let earlier = |host| state.history().outages.iter().find(|outage| outage.fault.host() == Some(host));
+    let ports = lanes.flat_map(|lane| last_ports(lane, earlier(lane.host).map(Arc::as_ref)));
+    let ports = ports.filter(VmPort::has_device);
     let vms = ports.map(|it| LastVm { network: it.network, port: it.port.into(), guest: it.guest.clone() });
     vms.scan(0, |total, vm| {
         *total += bytes(&vm);

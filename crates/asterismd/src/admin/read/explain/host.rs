@@ -13,7 +13,7 @@ impl Reader {
         let leading = shown.leading.as_ref();
         let mut findings = Vec::new();
         if let Some(leading) = leading {
-            let verdict = self.verdicts(leading).of(host.id).to_string();
+            let verdict = self.verdicts(state, leading).of(host.id).to_string();
             findings.push(statement("verdict", format!("{}: {verdict}", state.host_label(host.id))));
             findings.extend(standing(host).map(|text| statement("standing", text)));
             if let Some(lane) = leading.lane(host.id) {

@@ -21,7 +21,7 @@ impl Reader {
         network: &PrivateNetwork,
     ) -> v1::Finding {
         let members = Participants::of(state);
-        let verdicts = leading.map(|leading| self.verdicts(leading));
+        let verdicts = leading.map(|leading| self.verdicts(state, leading));
         let hosts = state.participants_of(network).map(|host| {
             let mut words = Vec::from_iter(verdicts.as_ref().map(|all| all.of(host.id).to_string()));
             words.push(

@@ -1,0 +1,135 @@
+//! Counts the false alarms of BFD, and blames them on a host or on a link between pools.
+//!
+//! A single bad path looks like a busy host, so most peers must agree, and most peers in the host's own pool.
+//! Both ends see each alarm; it counts against the one that has trouble with more peers. Alarms between pools
+//! that neither end explains count against the link.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use asterism_model::{FeatureLevel, HostId, NetworkState, PoolLink};
+
+use crate::{
+    Tick,
+    evidence::TunnelEvidence,
+    reconciler::{
+        base::Context,
+        hosts::{Lanes, Seen},
+    },
+    timing,
+};
+
+/// This many false alarms within [`timing::ALARM_WINDOW`] make a path or a link unstable.
+pub const ALARMS: usize = 4;
+
+/// By host and peer: the last false alarms, oldest first.
+#[derive(Default)]
+pub struct Alarms(BTreeMap<HostId, BTreeMap<HostId, VecDeque<Alarm>>>);
+
+#[derive(Clone, Copy)]
+struct Alarm {
+    began: Tick,
+    ended: Tick,
+}
+
+impl Alarms {
+    /// Returns the pairs of hosts with a new alarm.
+    pub fn observe(&mut self, context: &Context, lanes: &Lanes, seen: Seen<'_>) -> Vec<[HostId; 2]> {
+        let (Seen { host, now, .. }, mut pairs) = (seen, Vec::new());
+        let returned = seen.changed.iter().filter(|[before, after]| before.is_down() && after.lives());
+        for [down, _] in returned.filter(|[down, _]| is_false_alarm(context, lanes, host, down, now)) {
+            for [one, other] in [[host, down.peer], [down.peer, host]] {
+                let alarms = self.0.entry(one).or_default().entry(other).or_default();
+                // Both ends and all networks report the same pause.
+                if alarms.back().is_none_or(|last| last.ended < down.since) {
+                    alarms.push_back(Alarm { began: down.since, ended: now });
+                    alarms.drain(..alarms.len().saturating_sub(ALARMS));
+                    pairs.push([one, other]);
+                }
+            }
+        }
+        pairs
+    }
+
+    pub fn forget_host(&mut self, host: HostId) {
+        for peer in self.0.remove(&host).unwrap_or_default().into_keys() {
+            self.0.entry(peer).or_default().remove(&host);
+        }
+    }
+
+    pub fn forget_link(&mut self, state: &NetworkState, link: PoolLink) {
+        for (host, peers) in &mut self.0 {
+            peers.retain(|peer, _| state.pool_link(*host, *peer) != Some(link));
+        }
+    }
+}
+
+/// The alarms at one moment.
+pub struct Blame<'a> {
+    pub alarms: &'a Alarms,
+    pub state: &'a NetworkState,
+    pub lanes: &'a Lanes,
+    pub now: Tick,
+}
+
+impl Blame<'_> {
+    pub fn is_overloaded(&self, host: HostId) -> bool {
+        // The other peers may not have reported the last alarm yet.
+        let troubled = |host| self.peers_with(ALARMS - 1, host);
+        let own = troubled(host).count();
+        let is_to_blame = |peer| troubled(peer).count() > own && self.points_to(peer, troubled(peer));
+        self.points_to(host, self.peers_with(ALARMS, host).filter(|peer| !is_to_blame(*peer)))
+    }
+
+    pub fn is_lossy(&self, link: PoolLink) -> bool {
+        let [near, far] = link.pools().map(|pool| {
+            let hosts = self.alarms.0.keys().copied().filter(|host| self.state.pool_of(*host) == Some(pool));
+            BTreeSet::from_iter(hosts.filter(|host| !self.points_to(*host, self.peers_with(1, *host))))
+        });
+        let paths = near.iter().flat_map(|host| &self.alarms.0[host]).filter(|(peer, _)| far.contains(peer));
+        let mut alarms = Vec::from_iter(paths.flat_map(|(_, alarms)| self.recent(alarms)));
+        // One interruption of the link stops all of its paths, and counts once.
+        alarms.sort_by_key(|alarm| alarm.ended);
+        alarms.dedup_by(|next, counted| next.began <= counted.ended);
+        alarms.len() >= ALARMS
+    }
+
+    /// Whether trouble with these peers has its cause in the host.
+    fn points_to(&self, host: HostId, troubled: impl Iterator<Item = HostId>) -> bool {
+        let link = |peer: HostId| self.state.pool_link(host, peer);
+        let all = self.lanes.get(host).into_iter().flat_map(|lane| lane.evidence().paths.keys().copied());
+        let all = Vec::from_iter(all.map(|peer| (link(peer), self.lanes.answers(peer))));
+        let answering = Vec::from_iter(all.iter().filter(|(_, answers)| *answers).map(|(link, _)| *link));
+        let troubled = Vec::from_iter(troubled.map(link));
+        let inside = |links: &[Option<PoolLink>]| links.iter().filter(|link| link.is_none()).count();
+        let is_not_a_link = if all.iter().any(|(link, _)| link.is_none()) {
+            inside(&troubled) * 2 > inside(&answering)
+        } else {
+            // It has no tunnel inside its pool that longer intervals would slow down.
+            troubled.iter().any(|link| *link != troubled[0]) || self.state.level() < FeatureLevel::POOL_LINKS
+        };
+        is_not_a_link && troubled.len() * 2 > answering.len()
+    }
+
+    /// The peers with which a host had at least so many recent false alarms.
+    fn peers_with(&self, least: usize, host: HostId) -> impl Iterator<Item = HostId> {
+        let peers = self.alarms.0.get(&host).into_iter().flatten();
+        peers.filter(move |(_, alarms)| self.recent(alarms).count() >= least).map(|(peer, _)| *peer)
+    }
+
+    fn recent(&self, alarms: &VecDeque<Alarm>) -> impl Iterator<Item = Alarm> {
+        alarms.iter().copied().filter(|alarm| self.now.since(alarm.ended) <= timing::ALARM_WINDOW)
+    }
+}
+
+/// Whether a tunnel was down briefly and by itself. New ports, addresses and keys interrupt it too.
+fn is_false_alarm(context: &Context, lanes: &Lanes, host: HostId, down: &TunnelEvidence, now: Tick) -> bool {
+    let is_unchanged = |near, far| {
+        let end = lanes.view(down.network, near).and_then(|view| view.evidence(far));
+        let rekeyed = lanes.get(near).and_then(|lane| lane.evidence().agreeing_since);
+        end.is_some_and(|end| end.configured < down.since)
+            && rekeyed.is_none_or(|since| since + context.settings.timeouts.agreement < now)
+    };
+    now.since(down.since) <= timing::FALSE_ALARM
+        && is_unchanged(host, down.peer)
+        && is_unchanged(down.peer, host)
+}

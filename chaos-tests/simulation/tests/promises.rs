@@ -14,6 +14,12 @@ fn assert_kept(report: &Report) {
     );
 }
 
+/// A seed gives another plan with other kinds of faults.
+fn without_sites() -> Options {
+    let kinds = FaultKind::ALL.iter().copied().filter(|kind| !kind.is_of_site());
+    Options { faults: Some(kinds.collect()), ..Options::default() }
+}
+
 /// These runs failed with few VMs. More would keep bridges and hosts that they remove.
 fn assert_kept_with_few_vms(seed: u64, plan: Vec<Fault>) {
     let mut world = World::new(seed, &Options::default(), plan);
@@ -53,7 +59,7 @@ fn these_seeds_keep_every_promise_and_every_fault_happens() {
 #[test]
 fn idle_vms_are_reached_after_late_changes_of_a_role() {
     for seed in [1798686620285424, 1798686722126373, 1798687098327981, 1798690636964387, 1798692320620663] {
-        assert_kept(&run(seed, &Options::default()));
+        assert_kept(&run(seed, &without_sites()));
     }
 }
 
@@ -113,25 +119,34 @@ fn plans_that_failed_once_keep_every_promise() {
 #[test]
 fn a_tunnel_that_is_ordered_while_its_bond_is_undone_leaves_no_orphan() {
     let seed = 1798419126617808;
-    assert_kept_with_few_vms(seed, plan_of(seed, &Options::default()));
+    assert_kept_with_few_vms(seed, plan_of(seed, &without_sites()));
 }
 
 #[test]
 fn bfd_intervals_follow_a_standby_whose_tunnels_stay() {
     let seed = 1798432776379800;
-    assert_kept_with_few_vms(seed, plan_of(seed, &Options::default()));
+    assert_kept_with_few_vms(seed, plan_of(seed, &without_sites()));
 }
 
 #[test]
 fn a_suspicion_ends_by_time_if_the_network_of_its_sentinel_is_deleted() {
     let seed = 2812015933;
-    assert_kept_with_few_vms(seed, plan_of(seed, &Options::default()));
+    assert_kept_with_few_vms(seed, plan_of(seed, &without_sites()));
 }
 
 #[test]
 fn a_host_that_is_restored_while_its_removal_commits_may_keep_a_bridge() {
     let seed = 2813062862;
-    assert_kept_with_few_vms(seed, plan_of(seed, &Options::default()));
+    assert_kept_with_few_vms(seed, plan_of(seed, &without_sites()));
+}
+
+#[test]
+fn trouble_between_pools_stays_between_pools() {
+    let kinds = FaultKind::ALL.iter().copied().filter(|kind| kind.is_of_site());
+    let options = Options { faults: Some(kinds.collect()), pools: Some(3), ..Options::default() };
+    let reports = Vec::from_iter((1..=8).map(|seed| run(seed, &options)));
+    reports.iter().for_each(assert_kept);
+    assert!(reports.iter().any(|report| report.tally.counts.contains_key("runs with faults of sites alone")));
 }
 
 #[test]

@@ -48,6 +48,7 @@ pub struct End<M> {
     is_primary: bool,
     wire: Wire,
     pub interval_ms: u64,
+    pub multiplier: u64,
     is_draining: bool,
     /// The interface that matches at the other end, if one does.
     pub peer: Option<Place<M>>,
@@ -280,6 +281,7 @@ fn survey<M: Copy + Ord>(number: M, bridges: &Bridges, keys: Keys, ends: &mut BT
                 is_primary: port.active.as_ref() == Some(name),
                 wire: Wire::default(),
                 interval_ms: 100,
+                multiplier: 3,
                 is_draining: false,
                 peer: None,
                 is_live: false,
@@ -307,6 +309,7 @@ fn survey<M: Copy + Ord>(number: M, bridges: &Bridges, keys: Keys, ends: &mut BT
                         remote: option("remote_ip").parse().ok(),
                     },
                     interval_ms: interval.unwrap_or(100),
+                    multiplier: interface.bfd.get("mult").and_then(|text| text.parse().ok()).unwrap_or(3),
                     is_draining: interface.bfd.get("cpath_down").is_some_and(|value| value == "true"),
                     ..end(&interface.name, BfdState::Unknown)
                 };

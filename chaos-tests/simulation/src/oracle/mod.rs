@@ -14,6 +14,7 @@ pub mod isolation;
 pub mod loops;
 pub mod orders;
 pub mod rows;
+pub mod sites;
 pub mod unicast;
 
 /// The stateful oracles.
@@ -26,5 +27,7 @@ pub struct Oracles {
     pub fences: fences::Fences,
     pub loops: Option<loops::Judged>,
     pub orders: orders::Orders,
+    /// See [`sites`].
+    pub are_pools_watched: bool,
     pub unicast: unicast::Unicast,
 }

@@ -79,6 +79,8 @@ breakages! {
     AnnouncersSilent "announcers-silent",
     /// A beacon sends no frame.
     BeaconsSilent "beacons-silent",
+    /// A fault between sites also cuts one host off from its own pool.
+    SitesLeak "sites-leak",
 }
 
 impl fmt::Display for Breakage {

@@ -192,6 +192,9 @@ impl World {
         let is_changed = state.revision() != self.consensus.state().revision();
         let violations = if is_changed { state.violations() } else { Vec::new() };
         self.judge("state", if violations.is_empty() { Ok(()) } else { Err(violations.join("; ")) });
+        if self.oracles.are_pools_watched {
+            self.judge("sites", crate::oracle::sites::undisturbed(self.consensus.state(), &state));
+        }
         self.consensus.entries.push(Entry { command, reply });
         self.consensus.states.push(Arc::new(state));
         self.follow_addresses();

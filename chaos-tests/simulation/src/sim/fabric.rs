@@ -56,10 +56,11 @@ impl World {
     /// Schedules BFD transitions, which take several intervals.
     fn expect_turns(&mut self) {
         for place in self.fabric.expect_turns(|machine| self.machines[machine].switches()) {
-            let fabric::End { interval_ms: interval, reported, coming, turn, .. } = self.fabric.ends[&place];
+            let fabric::End { interval_ms: interval, multiplier, reported, coming, turn, .. } =
+                self.fabric.ends[&place];
             let delay = match coming {
                 BfdState::Down | BfdState::Unknown | BfdState::Unreported => {
-                    self.rng.network.millis(interval * 2, interval * 4)
+                    self.rng.network.millis(interval * (multiplier - 1), interval * (multiplier + 1))
                 }
                 BfdState::Up | BfdState::Drained => self.rng.network.millis(interval, interval * 3),
             };

@@ -3,6 +3,7 @@
 use std::{fmt, str::FromStr, time::Duration};
 
 use super::{Rng, Time};
+use crate::oracle::sites::FAULTS_FROM;
 
 /// One fault of a plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -131,6 +132,21 @@ kinds! {
     PoolBond "pool-bond" 3,
     /// A VM on a private network was exported, and is restored when this ends, with its network.
     VmRestore "vm-restore" 4,
+    /// A pool's site is cut off, with its management and with the replica that is there.
+    SiteCut "site-cut" 3,
+    /// No tunnel passes between a pool and the others.
+    SiteApart "site-apart" 3,
+    /// The tunnels between a pool and the others lose packets in bursts, as on a saturated link.
+    SiteLoss "site-loss" 2,
+    /// A pool's site is far away: all of its hosts answer late, each with its own delay.
+    SiteDelay "site-delay" 2,
+}
+
+impl FaultKind {
+    /// Whether it concerns only the links between sites.
+    pub fn is_of_site(self) -> bool {
+        matches!(self, Self::SiteCut | Self::SiteApart | Self::SiteLoss | Self::SiteDelay)
+    }
 }
 
 impl fmt::Display for FaultKind {
@@ -154,7 +170,12 @@ impl FromStr for FaultKind {
 /// Plans faults of these kinds for the first phase, which ends at `until`.
 pub fn plan(seed: u64, kinds: &[FaultKind], until: Time) -> Vec<Fault> {
     let mut rng = Rng::of(seed, "faults");
-    let weighted: Vec<(u64, FaultKind)> = kinds.iter().map(|kind| (kind.weight(), *kind)).collect();
+    let mut weighted: Vec<(u64, FaultKind)> = kinds.iter().map(|kind| (kind.weight(), *kind)).collect();
+    // Only a run without other faults shows what links alone do to the pools.
+    if kinds.iter().any(|kind| kind.is_of_site()) && Rng::of(seed, "sites").chance(10) {
+        weighted.retain(|(_, kind)| kind.is_of_site());
+    }
+    let first = if weighted.iter().all(|(_, kind)| kind.is_of_site()) { FAULTS_FROM.0 } else { 2_000_000 };
     if weighted.is_empty() {
         return Vec::new();
     }
@@ -162,7 +183,7 @@ pub fn plan(seed: u64, kinds: &[FaultKind], until: Time) -> Vec<Fault> {
     let mut faults: Vec<Fault> = (0..count)
         .map(|_| {
             // Half of the faults are close to another one: hard bugs need two at once.
-            let at = Time(rng.between(2_000_000, until.0));
+            let at = Time(rng.between(first, until.0));
             let lasts = match rng.below(4) {
                 0 => rng.millis(20, 500),
                 1 | 2 => rng.millis(500, 6_000),

@@ -82,7 +82,8 @@ impl World {
             }
             FaultKind::CutManagement => {
                 let only = (!fault.other.is_multiple_of(3)).then_some(fault.other % self.replicas.len());
-                self.machines[machine].management_cuts.insert(number, only);
+                let replicas = only.map_or(0..self.replicas.len(), |only| only..only + 1);
+                self.machines[machine].management_cuts.insert(number, replicas.collect());
                 self.watch_silence(machine);
             }
             FaultKind::CutTransport => {
@@ -140,6 +141,9 @@ impl World {
             FaultKind::PoolDisable => return side.is_some_and(|side| self.disable_host(number, side)),
             FaultKind::PoolProtect => return side.is_some_and(|side| self.protect_pool(number, side)),
             FaultKind::PoolBond => return side.is_some_and(|side| self.bond(number, side)),
+            FaultKind::SiteCut | FaultKind::SiteApart | FaultKind::SiteLoss | FaultKind::SiteDelay => {
+                return self.hit_site(number);
+            }
             FaultKind::VmRestore => return side.is_some_and(|side| self.export(number, side)),
         }
         true
@@ -153,7 +157,7 @@ impl World {
         }
     }
 
-    fn cut_replicas(&mut self, number: usize, one: usize, other: usize) {
+    pub(super) fn cut_replicas(&mut self, number: usize, one: usize, other: usize) {
         self.cuts.entry((one.min(other), one.max(other))).or_default().insert(number);
     }
 

@@ -37,8 +37,8 @@ pub struct Machine {
     pub frozen: BTreeSet<usize>,
     /// Faults that make all of it hang.
     pub dark: BTreeSet<usize>,
-    /// Faults that cut its management off: from one replica, or from all.
-    pub management_cuts: BTreeMap<usize, Option<usize>>,
+    /// By fault: the replicas that do not reach it.
+    pub management_cuts: BTreeMap<usize, Vec<usize>>,
     /// Faults that cut its transport.
     pub cut: BTreeSet<usize>,
     /// Faults that take the link of its NIC for the VLANs down.

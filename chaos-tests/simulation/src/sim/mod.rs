@@ -24,6 +24,7 @@ pub mod replica;
 mod rng;
 pub mod session;
 mod shrink;
+mod sites;
 mod time;
 mod trace;
 mod vms;

@@ -123,6 +123,7 @@ impl World {
     }
 
     fn operator_acts(&mut self, number: usize) {
+        self.operators[number].is_stopped |= self.is_trial_of_sites();
         let operator = &mut self.operators[number];
         if operator.is_stopped || operator.request.is_some() {
             return;

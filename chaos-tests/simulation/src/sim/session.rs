@@ -107,7 +107,7 @@ impl World {
     /// Whether a replica's packets reach a machine, which runs.
     fn reaches(&self, replica: usize, machine: usize) -> bool {
         let it = &self.machines[machine];
-        it.is_on() && !it.management_cuts.values().any(|cut| cut.is_none_or(|only| only == replica))
+        it.is_on() && !it.management_cuts.values().any(|cut| cut.contains(&replica))
     }
 
     /// Whether orders and pictures pass without delay, and none is still late from an earlier fault.

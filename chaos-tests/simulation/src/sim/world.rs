@@ -93,6 +93,8 @@ pub struct Streams {
 pub enum SimEvent {
     FaultBegins(usize),
     FaultEnds(usize),
+    /// The next burst of a lossy link.
+    LosesPackets(usize),
     /// Ends the first phase and repairs all faults.
     Heals,
     /// Checks convergence.
@@ -278,6 +280,8 @@ impl World {
         match what {
             SimEvent::FaultBegins(fault) => self.begin_fault(fault),
             SimEvent::FaultEnds(fault) => self.end_fault(fault),
+            SimEvent::LosesPackets(fault) if self.on.contains(&fault) => self.lose_packets(fault),
+            SimEvent::LosesPackets(_) => {}
             SimEvent::Heals => self.heal(),
             SimEvent::Examines => self.examine(),
             SimEvent::RaftTick => self.raft_tick(),

@@ -11,8 +11,8 @@ use std::{
 };
 
 use asterism_model::{
-    BfdState, BondMode, CompactString, Encapsulation, NetworkId, ObservedBridge, ObservedPort, RowUuid,
-    Shared, gateway::patch_name,
+    BfdState, CompactString, Encapsulation, NetworkId, ObservedBridge, ObservedPort, RowUuid, Shared,
+    gateway::patch_name,
 };
 
 use crate::broadcast;
@@ -43,8 +43,6 @@ pub struct End<M> {
     pub is_patch: bool,
     pub is_protected: bool,
     pub is_blocked: bool,
-    /// Whether it is a member of an open bond.
-    pub is_open: bool,
     is_primary: bool,
     wire: Wire,
     pub interval_ms: u64,
@@ -277,7 +275,6 @@ fn survey<M: Copy + Ord>(number: M, bridges: &Bridges, keys: Keys, ends: &mut BT
                 is_patch: false,
                 is_protected: port.is_protected == Some(true),
                 is_blocked: port.is_blocked,
-                is_open: port.members() > 1 && port.mode == Some(BondMode::Open),
                 is_primary: port.active.as_ref() == Some(name),
                 wire: Wire::default(),
                 interval_ms: 100,

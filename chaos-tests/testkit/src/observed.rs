@@ -161,7 +161,7 @@ fn kept_port(network: NetworkId, target: &TargetPort) -> impl Strategy<Value = O
     let key = prop_oneof![8 => Just(None), 1 => option::of(network_id()).prop_map(Some)];
     let is_protected = prop_oneof![6 => Just(None), 1 => any::<Option<bool>>().prop_map(Some)];
     let anomaly = prop_oneof![6 => Just(0), 1 => Just(1), 1 => Just(2), 1 => Just(3), 1 => Just(4)];
-    let modes = [None, Some(BondMode::Ready), Some(BondMode::Open), Some(BondMode::Other)];
+    let modes = [None, Some(BondMode::Other)];
     let mode = prop_oneof![4 => Just(Some(BondMode::Backup)), 1 => select(modes.to_vec())];
     (is_there, key, is_protected, mode, anomaly).prop_map(
         move |(is_there, key, is_protected, mode, anomaly)| {

@@ -7,7 +7,7 @@ use std::{fmt, str::FromStr};
 pub struct OvsVersion(pub u32, pub u32);
 
 /// What older versions lack that Asterism uses, with the first version that has it.
-const USED: [(OvsVersion, &str); 5] = [
+const USED: [(OvsVersion, &str); 4] = [
     // `Port.protected`, whose change has a switch forget what it learned there.
     (
         OvsVersion(2, 7),
@@ -17,8 +17,6 @@ const USED: [(OvsVersion, &str); 5] = [
     (OvsVersion(2, 8), "no encrypted networks"),
     // Interfaces of type `ip6gre`.
     (OvsVersion(2, 10), "no GRE over IPv6"),
-    // `bond_downdelay` under LACP.
-    (OvsVersion(2, 11), "planned moves of a center lose frames"),
     // Nothing between these is known to be missing; nothing below this one is tested.
     (OvsVersion::OLDEST, "not tested"),
 ];

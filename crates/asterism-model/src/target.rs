@@ -36,8 +36,7 @@ pub struct TargetBridge {
     pub datapath: Datapath,
     /// In bytes, for the bridge's own port (schema: `Interface.mtu_request`).
     pub mtu: u16,
-    /// Whether the bridge passes guests' link-local frames, such as those of spanning tree. That includes
-    /// LACP, to which an [open](BondMode::Open) bond would respond. So a bridge above one does not.
+    /// Whether the bridge passes guests' link-local frames, such as those of spanning tree.
     pub forwards_bpdus: bool,
     /// Set if, and only if, its uplink port has a patch.
     pub vlan: Option<TargetVlan>,
@@ -83,9 +82,6 @@ pub struct TargetPort {
     pub role: PortRole,
     /// By preference, the active one first. Empty only if the port has a patch.
     pub tunnels: Vec<Tunnel>,
-    /// Whether a bond accepts frames from its inactive members: [`BondMode::Open`], else
-    /// [`BondMode::Backup`].
-    pub is_open: bool,
     /// Whether the [gateway](crate::gateway)'s patch is its last member. Only an uplink port has one.
     pub has_patch: bool,
 }
@@ -93,7 +89,7 @@ pub struct TargetPort {
 impl TargetPort {
     /// A port with one tunnel and its name.
     pub fn plain(role: PortRole, tunnel: Tunnel) -> Self {
-        Self { name: tunnel.name.clone(), role, tunnels: vec![tunnel], is_open: false, has_patch: false }
+        Self { name: tunnel.name.clone(), role, tunnels: vec![tunnel], has_patch: false }
     }
 
     /// The number of its interfaces.
@@ -102,23 +98,14 @@ impl TargetPort {
     }
 }
 
-/// Which traffic a bond accepts and sends. After a bond has changed to another member, the hosts above still
-/// send over the previous one until they have learned the new path. An active-backup bond drops these frames.
-/// So bonds are opened before hosts are told to leave one above them.
+/// Which traffic a bond accepts and sends. No bond runs LACP, since it would take a guest for its partner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BondMode {
     /// Sends and receives only on the active member: `bond_mode` is `active-backup`, and `lacp` is off.
     Backup,
-    /// The same, with `lacp` set to `passive` and `other_config:lacp-fallback-ab` set. A switch whose peer
-    /// has no LACP continues as before. A bond becomes ready before it is opened. If both happened at once,
-    /// it might send over any member until LACP has started.
-    Ready,
-    /// Sends, and accepts broadcast and multicast, on the active member; accepts unicast on any member. Like
-    /// a ready bond, but `bond_mode` is `balance-slb`, which here affects only what is accepted
-    /// (ovs-vswitchd.conf.db(5), "Bonding Configuration"). Frames from addresses that were learned on other
-    /// ports are not accepted on the bond.
-    Open,
     /// Any other setting. The bond may send on all members or on none, or return to a member on its own.
+    /// Older versions set and recorded two modes with LACP.
+    #[serde(alias = "Ready", alias = "Open")]
     Other,
 }
 

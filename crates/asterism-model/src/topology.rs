@@ -158,12 +158,11 @@ pub struct Drain {
 /// A host that changes its uplink announces its VMs' addresses to the switches above. If a host below it does
 /// so at the same time, the announcements may cross, and the switches learn wrong ports, which cuts off
 /// silent VMs. So the standby leaves a drained star-center first, and the leaves follow. The drained host
-/// keeps sending over its old ports to these hosts until the ports are removed; their bonds are
-/// [open](crate::BondMode::Open) meanwhile.
+/// may keep sending over its old ports to these hosts until the ports are flushed or removed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DrainExtent {
-    /// No host has left yet. The lower hosts open their bonds.
+    /// No host has left yet. Only older versions take this step.
     Announced,
     /// The center's own standby alone.
     Standby,
@@ -180,7 +179,7 @@ pub enum DrainExtent {
 pub struct NextPool {
     pub pool: PoolId,
     pub cause: Cause,
-    /// The hosts below the root and its standby are about to leave, and open their bonds.
+    /// The hosts below the root and its standby are about to leave. Only older versions take this step.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_announced: bool,
     /// Traffic is led away from the root and its standby, but for the link between the root and its

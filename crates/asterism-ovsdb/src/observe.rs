@@ -135,7 +135,7 @@ fn is_at_least(version: Option<&str>, least: OvsVersion) -> bool {
 /// The columns of a port that make a [`BondMode`].
 pub const BOND_COLUMNS: [&str; 3] = ["bond_mode", "lacp", "other_config"];
 
-/// The key of `Port.other_config` that has a bond send by one member while its peer speaks no LACP.
+/// A key that older versions have left in `Port.other_config`. It has no effect without LACP.
 pub const FALLBACK_KEY: &str = "lacp-fallback-ab";
 
 /// The key of `Port.other_config` with the name of the member that a bond forwards over whenever it may (Open
@@ -150,11 +150,6 @@ pub const FORGETTING_KEY: &str = "qinq-ethtype";
 /// The default TTL is 64. Pictures omit the entry, so that no comparison undoes the change.
 pub(crate) const RECHECK_OPTION: (&str, &str) = ("ttl", "65");
 
-/// How long a member of a bond with LACP must be down before the bond leaves it, in milliseconds. A switch
-/// that enables LACP briefly marks all members as down (up to 10 ms on Open vSwitch 3.1). Without the delay,
-/// the bond would switch to an arbitrary member.
-pub(crate) const DOWNDELAY_MS: u32 = 100;
-
 /// Whether a port still names a primary member after its bond has started. The primary only selects the first
 /// member; if it stayed, the bond would return to it. The switch reports `mac_in_use` of a new interface in
 /// the transaction that ends a reconfiguration, and has chosen the member by then.
@@ -167,15 +162,12 @@ pub fn has_done_with_primary(replica: &Replica, port: &Row) -> bool {
 
 /// An empty `bond_mode` means `active-backup` (schema: `Port.bond_mode`).
 fn bond_mode(replica: &Replica, port: &Row) -> BondMode {
-    let is_slow = port.integer("bond_downdelay") > Some(DOWNDELAY_MS.into());
+    let is_slow = port.integer("bond_downdelay") > Some(0);
     if is_slow || has_done_with_primary(replica, port) {
         return BondMode::Other;
     }
-    let falls_back = port.get("other_config", FALLBACK_KEY) == Some("true");
     match (port.text("bond_mode"), port.text("lacp")) {
         ("active-backup" | "", "" | "off") => BondMode::Backup,
-        ("active-backup" | "", "passive") if falls_back => BondMode::Ready,
-        ("balance-slb", "passive") if falls_back => BondMode::Open,
         _ => BondMode::Other,
     }
 }

@@ -108,31 +108,21 @@ async fn a_port_grows_into_a_bond_and_keeps_its_rows() {
 }
 
 #[tokio::test]
-async fn a_bond_is_opened_and_closed_in_place_and_put_right() {
+async fn a_bond_with_another_mode_is_put_right_in_place() {
     let (server, session) = server_with(&[("au7", &[2, 3])]).await;
-    let columns = || server.vsctl(&["get", "port", "au7", "bond_mode", "lacp", "other_config"]);
-    let mode = || port_named(&shown(&session), "au7").1.mode;
-    let set = |mode| {
-        let uuid = port_named(&shown(&session), "au7").0;
-        changes([PortChange { mode: Some(mode), ..unchanged(uuid, "au7", 7) }])
-    };
-    assert_eq!(mode(), Some(BondMode::Backup));
-    applied(&session, set(BondMode::Ready)).await;
-    assert_eq!(columns(), "active-backup\npassive\n{lacp-fallback-ab=\"true\"}\n");
-    assert_eq!(mode(), Some(BondMode::Ready));
-    applied(&session, set(BondMode::Open)).await;
-    assert_eq!(columns(), "balance-slb\npassive\n{lacp-fallback-ab=\"true\"}\n");
-    assert_eq!(mode(), Some(BondMode::Open));
-    // As a pool's hosts do at times. Without the key the bond would carry nothing.
-    edit(&server, &["clear port au7 other_config -- set port au7 other_config:hwaddr=x"]);
-    picture(&session, |seen| port_named(seen, "au7").1.mode == Some(BondMode::Other)).await;
-    applied(&session, set(BondMode::Open)).await;
-    assert_eq!(columns(), "balance-slb\npassive\n{hwaddr=x, lacp-fallback-ab=\"true\"}\n");
-    applied(&session, set(BondMode::Backup)).await;
-    assert_eq!(columns(), "active-backup\n[]\n{hwaddr=x, lacp-fallback-ab=\"true\"}\n");
-    assert_eq!(mode(), Some(BondMode::Backup));
-    server.vsctl(&["set", "port", "au7", "bond_mode=balance-slb"]);
-    picture(&session, |seen| port_named(seen, "au7").1.mode == Some(BondMode::Other)).await;
+    let uuid = port_named(&shown(&session), "au7").0;
+    for setting in ["lacp=passive", "bond_mode=balance-slb", "bond_downdelay=100"] {
+        assert_eq!(port_named(&shown(&session), "au7").1.mode, Some(BondMode::Backup));
+        edit(&server, &[&format!("set port au7 {setting}")]);
+        picture(&session, |seen| port_named(seen, "au7").1.mode == Some(BondMode::Other)).await;
+        applied(
+            &session,
+            changes([PortChange { mode: Some(BondMode::Backup), ..unchanged(uuid, "au7", 7) }]),
+        )
+        .await;
+        let columns = server.vsctl(&["get", "port", "au7", "bond_mode", "lacp", "bond_downdelay"]);
+        assert_eq!(columns, "active-backup\n[]\n0\n");
+    }
 }
 
 #[tokio::test]
@@ -207,7 +197,7 @@ async fn a_port_that_forgets_has_a_column_changed_each_time_and_keeps_what_else_
     let uuid = port_named(&shown(&session), "au7").0;
     let forget = || changes([PortChange { forgets: true, ..unchanged(uuid, "au7", 7) }]);
     let config = |keys: &str| format!("{{{keys}rstp-port-num=\"1\"}}\n");
-    for keys in [r#"lacp-fallback-ab="true", qinq-ethtype="802.1q", "#, r#"lacp-fallback-ab="true", "#] {
+    for keys in [r#"qinq-ethtype="802.1q", "#, ""] {
         applied(&session, forget()).await;
         assert_eq!(server.vsctl(&["get", "port", "au7", "other_config"]), config(keys));
     }

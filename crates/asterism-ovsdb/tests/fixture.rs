@@ -150,7 +150,7 @@ pub fn port(network: u32, peer: u32) -> TargetPort {
 /// An uplink port of that name, with tunnels to these peers.
 pub fn uplink(network: u32, name: &str, peers: &[u32]) -> TargetPort {
     let tunnels = peers.iter().map(|peer| tunnel(network, *peer)).collect();
-    TargetPort { name: name.into(), role: PortRole::Uplink, tunnels, is_open: false, has_patch: false }
+    TargetPort { name: name.into(), role: PortRole::Uplink, tunnels, has_patch: false }
 }
 
 pub fn bridge(network: u32, peers: &[u32]) -> TargetBridge {

@@ -130,7 +130,7 @@ async fn a_port_that_grows_goes_on_over_the_device_that_it_has() {
     let uuid = port_named(&seen, "au7").0;
     let closed = PortChange { mode: Some(BondMode::Backup), ..unchanged(uuid, "au7", 7) };
     applied(&session, changes([closed])).await;
-    assert_eq!(server.vsctl(&["get", "port", "au7", "other_config"]), "{lacp-fallback-ab=\"true\"}\n");
+    assert_eq!(server.vsctl(&["get", "port", "au7", "other_config"]), "{}\n");
     let seen = shown(&session);
     assert!(is_kept(&seen) && !is_begun(&seen));
     assert_eq!((device(&server, "at7-2"), switch.members("au7").len()), (device_before, 7));

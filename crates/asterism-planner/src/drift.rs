@@ -1,7 +1,7 @@
 //! Describes how a host differs from its target: for `verify`, for read-only mode, and for operators.
 
 use asterism_model::{
-    BondMode, HostDiff, HostId, ObservedHost,
+    HostDiff, HostId, ObservedHost,
     gateway::{patch_name, vlan_port_name},
 };
 
@@ -56,11 +56,7 @@ pub fn lines(diff: &HostDiff) -> Vec<String> {
         let turned =
             change.is_protected.map(|is_protected| if is_protected { "protected" } else { "downlink" });
         let blocked = change.is_blocked.map(|is_blocked| if is_blocked { "blocked" } else { "unblocked" });
-        let mode = change.mode.map(|mode| match mode {
-            BondMode::Ready => "standby opened",
-            BondMode::Open => "open",
-            BondMode::Backup | BondMode::Other => "closed",
-        });
+        let mode = change.mode.map(|_| "closed");
         let forgets = change.forgets.then_some("clears its learned addresses");
         let resets = change.resets.then_some("resets its VLAN, CFM and multicast settings");
         let beacon = change.beacon.as_ref().map(|_| "stops BFD on its patch");

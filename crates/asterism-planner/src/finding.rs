@@ -57,8 +57,6 @@ pub enum Wait {
     Tunnels { host: HostId, peers: Vec<HostId> },
     /// These hosts need an uplink that does not go through the host.
     OtherWay { host: HostId, peers: Vec<HostId> },
-    /// The bonds of these hosts must accept traffic from both sides before they leave the host.
-    Opening { host: HostId, peers: Vec<HostId> },
     /// These hosts must stop sending through the host.
     Leaving { host: HostId, peers: Vec<HostId> },
     /// The host must be told to drain its traffic, but does not answer.
@@ -101,7 +99,6 @@ impl Finding {
             Self::Waiting { wait, .. } => match wait {
                 Wait::Tunnels { .. }
                 | Wait::OtherWay { .. }
-                | Wait::Opening { .. }
                 | Wait::Leaving { .. }
                 | Wait::Settling { .. } => true,
                 // The plan that ends the other move continues with this one.
@@ -192,13 +189,6 @@ impl Described<'_> {
             }
             Wait::OtherWay { host: over, peers } => {
                 format!("until a path that avoids {} exists from {}", host(*over), self.list(peers))
-            }
-            Wait::Opening { host: over, peers } => {
-                format!(
-                    "until {} also accept traffic that still arrives over {}",
-                    self.list(peers),
-                    host(*over)
-                )
             }
             Wait::Leaving { host: over, peers } => {
                 format!("until nothing arrives over {} from {}", host(*over), self.list(peers))

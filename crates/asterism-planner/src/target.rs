@@ -73,11 +73,6 @@ impl<'a> Targets<'a> {
     fn bridge(&self, host: &Host, network: &PrivateNetwork) -> TargetBridge {
         let fabric = Fabric::of(&self.members, network);
         let ports = fabric.as_ref().map(|fabric| self.ports(host, network, fabric)).unwrap_or_default();
-        let is_above_open_bond = fabric.is_some_and(|fabric| {
-            let downlinks = ports.iter().filter(|port| port.role == PortRole::Downlink);
-            let below = downlinks.flat_map(|port| &port.tunnels).filter_map(|it| self.members.get(it.peer));
-            !fabric.is_calm() && below.into_iter().any(|below| fabric.is_open(below))
-        });
         let adopted = network.pools.get(&host.pool).and_then(|attachment| attachment.adopted.as_ref());
         let adopted = adopted.zip(network.adoption);
         let owner = match (adopted, &host.xapi) {
@@ -98,7 +93,7 @@ impl<'a> Targets<'a> {
             adoption,
             datapath: host.datapath,
             mtu: network.mtu,
-            forwards_bpdus: !is_above_open_bond,
+            forwards_bpdus: true,
             vlan: network
                 .gateway
                 .as_ref()
@@ -116,7 +111,6 @@ impl<'a> Targets<'a> {
         let uplink_port = (has_patch || !uplinks.is_empty()).then(|| TargetPort {
             name: uplink_name(network.id),
             role: PortRole::Uplink,
-            is_open: uplinks.len() > 1 && fabric.is_open(host),
             tunnels: uplinks,
             has_patch,
         });

@@ -31,7 +31,7 @@ impl Lab {
         Ok(detours)
     }
 
-    /// Waits until the network has no [detours](Self::detours), and the leader has closed all bonds.
+    /// Waits until the network has no [detours](Self::detours), and the leader has ended its drains.
     ///
     /// # Errors
     /// When that takes more than 90 s.
@@ -42,9 +42,10 @@ impl Lab {
                 return Err(format!("{host} bypasses {center}"));
             }
             for host in self.running_hosts() {
-                let open = host.find("Port", json!([["lacp", "==", "passive"]]));
-                if !open?.is_empty() {
-                    return Err(format!("{} has an open bond", host.name()));
+                let drained =
+                    host.find("Interface", json!([["bfd", "includes", ["map", [["cpath_down", "true"]]]]]));
+                if !drained?.is_empty() {
+                    return Err(format!("{} drains a tunnel", host.name()));
                 }
             }
             Ok(())

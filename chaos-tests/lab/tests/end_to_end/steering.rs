@@ -4,6 +4,8 @@ use asterism_lab::{HostName, Lab, Result, Tool, probe::ProbePlan, wait};
 
 use super::stage::{self, CALM, PATIENCE, end_to_end, wait_for_output};
 
+const FALLBACK: &str = "other_config:lacp-fallback-ab=true";
+
 #[test]
 fn new_networks_start_without_detours() {
     end_to_end!(|| {
@@ -17,7 +19,7 @@ fn new_networks_start_without_detours() {
     });
 }
 
-/// A guest's LACP frames would stop an open bond if they reached it.
+/// A guest's LACP frames would stop a bond that ran LACP.
 #[test]
 fn detours_are_named_and_end_without_an_outage_while_a_guest_speaks_lacp() {
     end_to_end!(|| {
@@ -42,13 +44,14 @@ fn detours_are_named_and_end_without_an_outage_while_a_guest_speaks_lacp() {
             let mark = probe.mark();
             lab.restore_path(host, first)?;
             lab.wait_until_steered("blue")?;
+            probe.wait_until_calm(probe.mark(), CALM / 2, PATIENCE, |_| true)?;
             stage::assert_no_outage(&probe, mark, |_| true)?;
         }
         wait_for_output(&lab, "verify", 0, "all is well: ").map(drop)
     });
 }
 
-/// The frames reach an open bond if the leader can't write to the host above it.
+/// A leader of an older version may leave a bond with LACP behind.
 #[test]
 fn a_bond_that_a_guests_lacp_has_stopped_is_revived_or_reported() {
     end_to_end!(|| {
@@ -60,11 +63,8 @@ fn a_bond_that_a_guests_lacp_has_stopped_is_revived_or_reported() {
         let probe = lab.probe(&ProbePlan::new().all_pairs(lab.vms(), stage::interval()))?;
 
         let stop_bond = |lab: &Lab| {
-            // The leader may have died while it steered a bond.
-            let above = lab.host(center)?;
-            above.vsctl().run(&format!("set Bridge ast{id} other_config:forward-bpdu=true"))?;
             let host = lab.host(leaf)?;
-            host.vsctl().run(&format!("set Port au{id} lacp=passive bond_downdelay=100"))?;
+            host.vsctl().run(&format!("set Port au{id} lacp=passive bond_downdelay=100 {FALLBACK}"))?;
             host.vsctl().run(&format!(r#"wait-until Port au{id} bond_active_slave="00:00:00:00:00:00""#))
         };
 
@@ -100,7 +100,8 @@ fn a_bond_that_a_guests_lacp_has_stopped_is_revived_or_reported() {
     });
 }
 
-/// Lets a VM send an LACPDU (IEEE 802.1AX) without a partner every 50 ms, until the test ends.
+/// Lets a VM send an LACPDU (IEEE 802.1AX) without a partner every 50 ms, until the test ends. It is a
+/// broadcast: no setting of a bridge stops it, and a bond ignores the address.
 fn speak_lacp(lab: &Lab, vm: &str) -> Result<()> {
     const SCRIPT: &str = "import os, socket, time
 out = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
@@ -108,7 +109,7 @@ out.bind(('eth0', 0))
 mac = out.getsockname()[4]
 actor = bytes.fromhex('0114ffff') + mac + bytes.fromhex('000100ff000147000000')
 rest = bytes.fromhex('0214') + bytes(18) + bytes.fromhex('0310') + bytes(66)
-frame = bytes.fromhex('0180c2000002') + mac + bytes.fromhex('88090101') + actor + rest
+frame = bytes.fromhex('ffffffffffff') + mac + bytes.fromhex('88090101') + actor + rest
 out.send(frame)
 if os.fork() == 0:
     os.closerange(0, 3)

@@ -51,7 +51,6 @@ pub struct Interface {
     /// Whether BFD lets a bond use it.
     pub is_enabled: bool,
     pub is_bonded: bool,
-    pub is_open: bool,
     pub is_protected: bool,
     pub is_blocked: bool,
 }
@@ -66,7 +65,6 @@ pub struct Entry {
 pub enum Frame {
     /// A broadcast from an address that no switch knows. It shows which switches are connected.
     Flooded,
-    BroadcastFrom(Mac),
     UnicastTo(Mac),
 }
 
@@ -83,7 +81,6 @@ impl Interface {
             is_used: true,
             is_enabled: true,
             is_bonded: false,
-            is_open: false,
             is_protected: false,
             is_blocked: false,
         }
@@ -150,7 +147,7 @@ impl Segment {
         let (switch, entry) = arrival;
         let learned = match frame {
             Frame::UnicastTo(mac) => self.port_of(switch, mac),
-            Frame::Flooded | Frame::BroadcastFrom(_) => None,
+            Frame::Flooded => None,
         };
         for exit in self.interfaces.iter().filter(|end| end.is_used && end.switch == switch) {
             let is_allowed = exit.port != entry && !(exit.is_protected && is_protected);
@@ -164,15 +161,7 @@ impl Segment {
         let Some(end) = self.interfaces.iter().find(|end| Some((end.switch, end.row)) == exit.peer) else {
             return;
         };
-        // An open bond accepts unicast on all members, but no frame from an address behind another port.
-        let is_accepted = match frame {
-            Frame::UnicastTo(_) if end.is_open => !end.is_blocked,
-            Frame::BroadcastFrom(mac) if end.is_open => {
-                end.is_used && self.port_of(end.switch, mac).is_none_or(|port| port == end.port)
-            }
-            Frame::Flooded | Frame::BroadcastFrom(_) | Frame::UnicastTo(_) => end.is_used,
-        };
-        if is_accepted {
+        if end.is_used {
             self.forward((end.switch, end.port), end.is_protected, frame, arrivals);
         }
     }

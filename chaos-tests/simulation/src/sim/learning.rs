@@ -70,7 +70,7 @@ impl World {
                 && let Some(&mac) = segment.vms.keys().find(|known| address(**known) == *mac)
                 && self.broken != Some(Breakage::BeaconsSilent)
             {
-                self.learn(change.network, mac, &segment.send_through(&exit, Frame::BroadcastFrom(mac)));
+                self.learn(change.network, mac, &segment.send_through(&exit, Frame::Flooded));
             }
             // An announcer makes a plain port a bond, which uses no member without BFD.
             if change.announces && exit.is_enabled && self.broken != Some(Breakage::AnnouncersSilent) {
@@ -105,7 +105,7 @@ impl World {
             format_args!("{} announces {macs:?} in {network}", self.switch_name(exit.switch)),
         );
         for mac in macs {
-            self.learn(network, mac, &self.segments[&network].send_through(exit, Frame::BroadcastFrom(mac)));
+            self.learn(network, mac, &self.segments[&network].send_through(exit, Frame::Flooded));
         }
     }
 
@@ -116,7 +116,7 @@ impl World {
         let is_local = |mac: &Mac| segment.port_of(left.switch, *mac) == Some(LOCAL);
         let talks = |mac: &Mac| segment.vms.get(mac).is_some_and(|vm| !vm.is_idle);
         let Some(mac) = segment.behind(left).into_iter().filter(is_local).find(talks) else { return };
-        let arrivals = segment.send_through(left, Frame::BroadcastFrom(mac));
+        let arrivals = segment.send_through(left, Frame::Flooded);
         let delay = self.rng.frames.millis(8, 84);
         self.later(delay, SimEvent::Relearns(network, mac, arrivals));
     }
@@ -150,7 +150,6 @@ impl World {
                 is_used: if end.is_bonded { self.fabric.is_used((number, row)) } else { !end.is_blocked },
                 is_enabled: end.reported == BfdState::Up,
                 is_bonded: end.is_bonded,
-                is_open: end.is_open,
                 is_protected: end.is_protected,
                 is_blocked: end.is_blocked,
             };

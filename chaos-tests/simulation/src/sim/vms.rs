@@ -77,7 +77,7 @@ impl World {
         let segment = &self.segments[&network];
         let machine = segment.vms[&mac].machine;
         if self.machines[machine].switches() {
-            self.learn(network, mac, &segment.send_from(Switch::Host(machine), Frame::BroadcastFrom(mac)));
+            self.learn(network, mac, &segment.send_from(Switch::Host(machine), Frame::Flooded));
         }
     }
 

@@ -12,8 +12,8 @@ use super::{Builder, ChangeRefusal, mark};
 use crate::{
     forwarding::SNOOPING_KEYS,
     observe::{
-        BLOCKING_VLAN, BOND_COLUMNS, DOWNDELAY_MS, FALLBACK_KEY, FORGETTING_KEY, PRIMARY_KEY, RECHECK_OPTION,
-        carried, has_done_with_primary, ipsec_daemon, is_ours, uses_no_member,
+        BLOCKING_VLAN, BOND_COLUMNS, FORGETTING_KEY, PRIMARY_KEY, RECHECK_OPTION, carried,
+        has_done_with_primary, ipsec_daemon, is_ours, uses_no_member,
     },
     plugin::known_name,
     row::Row,
@@ -151,18 +151,14 @@ impl Builder<'_> {
             self.require(Table::Port, "trunks")?;
             row.insert("trunks".to_owned(), json!(["set", is_blocked.then_some(BLOCKING_VLAN).as_slice()]));
         }
-        if let Some(mode) = change.mode {
+        if change.mode.is_some() {
             for column in BOND_COLUMNS {
                 self.require(Table::Port, column)?;
             }
-            row.extend(bond_columns(mode));
+            row.extend(bond_columns());
         }
         if !row.is_empty() {
             self.update(format!("changing {what}"), Table::Port, change.port, row.into());
-        }
-        if matches!(change.mode, Some(BondMode::Ready | BondMode::Open)) {
-            // The key is set at creation, but may have been removed by hand. Other keys must stay.
-            self.configure(Table::Port, change.port, FALLBACK_KEY, Some("true"), format!("opening {what}"));
         }
         let row = self.replica.row(Table::Port, change.port);
         let primary = change.primary.as_deref();
@@ -192,7 +188,8 @@ impl Builder<'_> {
     }
 
     /// Makes a bond use its members again after a guest's LACP has disabled them all. The end of LACP is not
-    /// enough: the switch checks them only when an interface or a BFD state changes.
+    /// enough: the switch checks them only when an interface or a BFD state changes. Older versions run
+    /// LACP during a move, and their bonds are closed here.
     fn revive(&mut self, port: RowUuid, members: &[RowUuid], what: &str) {
         if !self.replica.row(Table::Port, port).is_some_and(uses_no_member) {
             return;
@@ -294,10 +291,9 @@ impl Builder<'_> {
             self.require(Table::Port, "bond_mode")?;
         }
         // Also set on ports with one interface, where the switch ignores it. A port then becomes a bond by a
-        // change of `interfaces` alone, and opens by columns that take effect together.
+        // change of `interfaces` alone.
         if BOND_COLUMNS.into_iter().all(|column| self.knows(Table::Port, column)) {
-            row["other_config"] = map_json([(FALLBACK_KEY, true.to_string())]);
-            for (column, value) in bond_columns(BondMode::Backup) {
+            for (column, value) in bond_columns() {
                 row[column] = value;
             }
         } else if self.knows(Table::Port, "bond_mode") {
@@ -369,16 +365,11 @@ fn forwards(interface: &Row) -> bool {
 /// The mode of a bond that sends and receives on one member (schema: `Port.bond_mode`).
 pub(super) const BACKUP: &str = "active-backup";
 
-/// The columns of a port that make a bond's mode, but for the key of `other_config`.
-fn bond_columns(mode: BondMode) -> [(String, Value); 3] {
-    let bond_mode = if mode == BondMode::Open { "balance-slb" } else { BACKUP };
-    let (lacp, downdelay) = match mode {
-        BondMode::Ready | BondMode::Open => (json!("passive"), DOWNDELAY_MS),
-        BondMode::Backup | BondMode::Other => (json!(["set", []]), 0),
-    };
+/// The columns of a port that make [`BondMode::Backup`].
+fn bond_columns() -> [(String, Value); 3] {
     [
-        ("bond_mode".to_owned(), json!(bond_mode)),
-        ("lacp".to_owned(), lacp),
-        ("bond_downdelay".to_owned(), json!(downdelay)),
+        ("bond_mode".to_owned(), json!(BACKUP)),
+        ("lacp".to_owned(), json!(["set", []])),
+        ("bond_downdelay".to_owned(), json!(0)),
     ]
 }

@@ -239,7 +239,8 @@ impl Differ<'_> {
             forgets: has_new_key || forgets,
             resets: port.needs_reset,
             primary: None,
-            mode: port.mode.and_then(|mode| next_mode(mode, target)),
+            // A plain port is not a bond, whatever its columns say.
+            mode: (port.mode == Some(BondMode::Other) && target.members() > 1).then_some(BondMode::Backup),
             remove_interfaces: superfluous(port, target),
             add_tunnels: missing,
             adds_patch: false,
@@ -394,20 +395,6 @@ impl Differ<'_> {
 /// An empty type means the kernel's (schema: `Bridge.datapath_type`).
 pub(crate) fn same_datapath(observed: &str, wanted: Datapath) -> bool {
     observed == wanted.into_str() || (observed.is_empty() && wanted == Datapath::System)
-}
-
-/// The next mode of a bond. A plain port is not a bond, whatever its columns say, but it is set to closed so
-/// that it never becomes an open bond.
-fn next_mode(mode: BondMode, target: &TargetPort) -> Option<BondMode> {
-    match mode {
-        BondMode::Open if target.is_open => None,
-        BondMode::Ready if target.is_open => Some(BondMode::Open),
-        BondMode::Backup if target.is_open => Some(BondMode::Ready),
-        BondMode::Other if target.is_open => Some(BondMode::Ready),
-        BondMode::Open | BondMode::Ready => Some(BondMode::Backup),
-        BondMode::Other => (target.members() > 1).then_some(BondMode::Backup),
-        BondMode::Backup => None,
-    }
 }
 
 /// The interfaces to remove from a port.

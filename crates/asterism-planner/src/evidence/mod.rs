@@ -44,11 +44,6 @@ impl Evidence {
         self.view(network, host).is_some_and(|view| view.sends_by(peer))
     }
 
-    /// Whether a host that answers has a bond in the network that is not open, but could be.
-    pub fn is_closed(&self, network: NetworkId, host: HostId) -> bool {
-        self.view(network, host).is_some_and(View::is_closed)
-    }
-
     /// Whether a host answers, and has no tunnel of the network with another key. A duplicate host has no
     /// rows.
     pub fn uses_only(&self, network: NetworkId, host: HostId, keys: &[Vni]) -> bool {

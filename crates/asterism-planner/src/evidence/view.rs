@@ -1,8 +1,8 @@
 //! What is known of one network on one host: rows from the picture, and states from the table of tunnels.
 
 use asterism_model::{
-    BfdState, BondMode, HostId, NetworkId, ObservedBridge, ObservedInterface, ObservedPort, OvsVersion,
-    RowUuid, Vni, target::tunnel_peer,
+    BfdState, HostId, NetworkId, ObservedBridge, ObservedInterface, ObservedPort, OvsVersion, RowUuid, Vni,
+    target::tunnel_peer,
 };
 
 use super::{Member, TunnelEvidence};
@@ -86,17 +86,6 @@ impl<'a> View<'a> {
         bond.into_iter()
             .flat_map(move |(_, port)| self.usable_members(port))
             .filter(move |other| *other != peer)
-    }
-
-    /// Whether it has a bond that is not open, but could be.
-    pub fn is_closed(self) -> bool {
-        let is_closed = |port: &ObservedPort| port.mode.is_some_and(|mode| mode != BondMode::Open);
-        self.ports().any(|port| port.interfaces.len() > 1 && is_closed(port))
-    }
-
-    /// Whether its bond is open or about to be.
-    pub fn runs_lacp(self) -> bool {
-        self.ports().any(|port| matches!(port.mode, Some(BondMode::Ready | BondMode::Open)))
     }
 
     /// Its uplink port, if that is [stopped](ObservedPort::is_stopped).

@@ -131,36 +131,17 @@ impl<'a> Fabric<'a> {
                 return true;
             }
         }
-        self.topology.next_pool.is_some_and(|next| next.is_drained) && self.is_left_by(host, rank, below)
+        self.is_left_by(host, rank, below)
     }
 
     /// Whether a host of the former pool-center is to be left by one below it.
     fn is_left_by(&self, host: &Host, rank: Rank, below: &Host) -> bool {
-        let Some(next) = self.topology.next_pool.filter(|next| next.is_announced || next.is_drained) else {
+        let Some(next) = self.topology.next_pool.filter(|next| next.is_drained) else {
             return false;
         };
         let loses_role = matches!(rank, Rank::Root | Rank::RootStandby) && below.pool != host.pool;
         let next_root = self.star(next.pool).map(|star| star.center.holder);
         loses_role && !(rank == Rank::Root && next_root == Some(below.id))
-    }
-
-    /// Whether the bonds of `host` are open, so that it accepts traffic from all of its uplinks. This is so
-    /// while it changes from one uplink to another, or is about to. A host that is being left itself has
-    /// closed bonds: the hosts that leave it announce their new position over its uplinks, and an open bond
-    /// would reject frames from addresses that it knows from below.
-    pub fn is_open(&self, host: &Host) -> bool {
-        let is_moving = |star: &Star| star.drained.is_some();
-        if self.topology.next_pool.is_none() && !self.topology.stars.values().any(is_moving) {
-            return false;
-        }
-        let drained = |of: &Host| self.star(of.pool).and_then(|star| star.drained).map(|drain| drain.host);
-        drained(host) != Some(host.id)
-            && self.uplinks(host).into_iter().filter_map(|uplink| self.takes_part(uplink)).any(|above| {
-                let Some(rank) = self.rank(above) else { return false };
-                let is_standby = self.star(above.pool).is_some_and(|star| star.standby == Some(host.id));
-                let leaves_star = drained(above) == Some(above.id) && (rank != Rank::Root || !is_standby);
-                leaves_star || self.is_left_by(above, rank, host)
-            })
     }
 
     /// The hosts that have `host` as an uplink.

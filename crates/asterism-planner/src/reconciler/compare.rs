@@ -39,8 +39,8 @@ impl Reconciler {
             let mut target = targets.part(host, networks(state, &scope).into_iter());
             let leaving = keep_used(lanes, &targets, &picture, &mut target);
             let mut withheld = withholding.withhold(lanes, host, &mut target);
-            let orders = bonds.orders(lanes, &picture, &target, &leaving);
-            let steered = bonds.change_target(lanes, &picture, &scope, &orders, &mut target);
+            let orders = bonds.orders(&picture, &target, &leaving);
+            let steered = orders.drain(&mut target);
             withheld.extend(ipsec.add_carriers(lanes, &targets, &picture, &mut scope, &mut target));
 
             // The changes that lead there, without those that must wait.

@@ -242,7 +242,7 @@ impl Reconciler {
         for host in self.lanes.hosts().into_iter().filter(|host| !state.hosts().contains_key(host)) {
             self.forget_duplicates(host, now);
             self.lanes.remove(host);
-            self.bonds.lose_host(host, now);
+            self.bonds.steering.reconsider_moves(now);
             self.withholding.forget(&mut self.lanes, host);
             self.outbox.push(Action::Disconnect { host });
         }
@@ -315,7 +315,7 @@ impl Reconciler {
     fn lose_host(&mut self, host: HostId, now: Tick) {
         self.planning.schedule(now);
         self.withholding.reconsider(&mut self.lanes);
-        self.bonds.lose_host(host, now);
+        self.bonds.steering.reconsider_moves(now);
         self.pools.follow_host(&self.context, host, now);
         self.lanes.invalidate(Stale::KeptFor(host));
     }
@@ -326,7 +326,7 @@ impl Reconciler {
         match lane.take_claim(fence, outcome, &self.context.settings, now) {
             Ok(()) => {
                 if lane.evidence().blocked != before {
-                    self.bonds.lose_host(host, now);
+                    self.bonds.steering.reconsider_moves(now);
                     self.planning.schedule(now);
                 }
                 self.follow(host, now);

@@ -20,7 +20,6 @@
 //! | `s` is the former center and has no tunnels to hosts below yet | create them once the change has settled |
 //! | `g` = `s`, tunnels of `g` not all up | no drain; wait |
 //! | a drain or an exchange is due, and the last change has not [settled](Wait::Settling) | wait |
-//! | a drain is due otherwise | announce it; wait until the affected hosts have opened their bonds |
 //! | `g` = `s`, no drain yet | drain `g`'s traffic from `c` (all traffic, if `c` is the root or `g` has no other uplink) |
 //! | `g`'s traffic has left `c` | at once: drain all traffic from `c`, and remove its tunnel to `g` |
 //! | all traffic has left `c`, and the change has settled | `c` := `g`; `s` := the old `c` if dual, without tunnels to hosts below; else none |
@@ -36,8 +35,7 @@
 //! | `a` has no star, its center is still dead after the star's steps, or it is apart from two or more pools and joined to none | `a` := `b` if `b` works, else the preferred pool, else the best available pool |
 //! | `b` has left the network, or its center is dead | clear `next` |
 //! | tunnels from `b`'s center and standby to those of other pools are not all up | no drain; wait |
-//! | not drained yet | announce it, as above |
-//! | announced, and all bonds are open | drain the other pools' traffic from the root and its standby, except on the tunnel between the two roots |
+//! | not drained yet, and the last change has settled | drain the other pools' traffic from the root and its standby, except on the tunnel between the two roots |
 //! | drained, and all have left | `a` := `b` |
 //!
 //! Only one host per network is drained at a time. If a host and one below it change uplinks together, the

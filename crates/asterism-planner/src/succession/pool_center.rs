@@ -200,14 +200,7 @@ impl Succession<'_> {
             [Some(root), old.standby].into_iter().flatten().filter_map(|host| self.host(host)).collect();
         if !next.is_drained {
             let cannot = || leaving.iter().find_map(|host| self.cannot_drain(None, host.id));
-            if !next.is_announced {
-                let wait = self.settling().or_else(cannot);
-                if wait.is_some() {
-                    return wait;
-                }
-                next.is_announced = true;
-            }
-            let wait = self.opening(*next, &leaving);
+            let wait = self.settling().or_else(cannot);
             if wait.is_some() {
                 return wait;
             }
@@ -220,16 +213,6 @@ impl Succession<'_> {
             (!peers.is_empty()).then_some(Wait::Leaving { host: host.id, peers })
         });
         staying.or_else(|| self.settling())
-    }
-
-    /// The bonds that must be open before these hosts are drained.
-    fn opening(&self, next: NextPool, leaving: &[&Host]) -> Option<Wait> {
-        let with = self.with_next(next);
-        let tunnel_states = self.tunnel_states(&with);
-        leaving.iter().find_map(|host| {
-            let peers = tunnel_states.not_open(host);
-            (!peers.is_empty()).then_some(Wait::Opening { host: host.id, peers })
-        })
     }
 
     fn with_next(&self, next: NextPool) -> Topology {

@@ -264,8 +264,7 @@ impl Succession<'_> {
             star.drained = None;
             return None;
         };
-        let drain = |extent| Some(Drain { host: host.id, extent });
-        let (announced, all) = (drain(DrainExtent::Announced), drain(DrainExtent::All));
+        let all = Some(Drain { host: host.id, extent: DrainExtent::All });
         let with = self.with_star(pool, star);
         let tunnel_states = self.tunnel_states(&with);
         let stuck = tunnel_states.without_other_path(host);
@@ -292,18 +291,13 @@ impl Succession<'_> {
                 star.drained = None;
                 return None;
             }
-        } else if star.drained != announced
-            && let Some(wait) = self.settling().or_else(|| self.cannot_drain(Some(pool), host.id))
-        {
+        } else if let Some(wait) = self.settling().or_else(|| self.cannot_drain(Some(pool), host.id)) {
             star.drained = None;
             wait
         } else {
-            star.drained = announced;
-            self.open(pool, star, host).unwrap_or_else(|| {
-                star.drained = all;
-                let with = self.with_star(pool, star);
-                Wait::Leaving { host: host.id, peers: self.tunnel_states(&with).not_gone(host) }
-            })
+            star.drained = all;
+            let with = self.with_star(pool, star);
+            Wait::Leaving { host: host.id, peers: self.tunnel_states(&with).not_gone(host) }
         };
         Some((Motion::Standby { pool, from: host.id, to: wanted }, wait))
     }
@@ -350,17 +344,11 @@ impl Succession<'_> {
             return Some(Wait::Tunnels { host: standby.id, peers });
         }
         let drain = |extent| Some(Drain { host: center.id, extent });
-        if star.drained.is_none_or(|drain| drain.host != center.id) {
+        if star.drained.is_none_or(|drain| drain.host != center.id || drain.extent == DrainExtent::Announced)
+        {
             star.drained = None;
             if let Some(wait) = self.settling().or_else(|| self.cannot_drain(Some(pool), center.id)) {
                 return Some(wait);
-            }
-            star.drained = drain(DrainExtent::Announced);
-        }
-        if star.drained == drain(DrainExtent::Announced) {
-            let wait = self.open(pool, star, center);
-            if wait.is_some() {
-                return wait;
             }
             let is_at_once = self.is_root_pool(pool) || standby.uplinks == Uplinks::One;
             star.drained = drain(if is_at_once { DrainExtent::All } else { DrainExtent::Standby });
@@ -375,8 +363,7 @@ impl Succession<'_> {
             star.drained = drain(DrainExtent::All);
             return None;
         }
-        // Others may still send through the drained host to hosts that have left it, and these accept such
-        // frames.
+        // Other switches must have learned the new paths before the roles change.
         if let Some(wait) = self.settling() {
             return Some(wait);
         }
@@ -391,13 +378,6 @@ impl Succession<'_> {
             drained: drain(DrainExtent::Cut).filter(|_| is_kept),
         };
         None
-    }
-
-    /// What an announced drain waits for.
-    fn open(&self, pool: PoolId, star: &Star, host: &Host) -> Option<Wait> {
-        let with = self.with_star(pool, star);
-        let peers = self.tunnel_states(&with).not_open(host);
-        (!peers.is_empty()).then_some(Wait::Opening { host: host.id, peers })
     }
 
     /// Whether the center is the one in the log, and not one from this plan.

@@ -72,22 +72,12 @@ impl TunnelStates<'_> {
         below.filter(|below| !self.members.get(*below).is_some_and(has_other)).collect()
     }
 
-    /// The hosts below that would still drop frames from the host after they have left it.
-    pub fn not_open(&self, host: &Host) -> Vec<HostId> {
-        let fabric = self.fabric();
-        let will_open = |below: &HostId| self.members.get(*below).is_some_and(|below| fabric.is_open(below));
-        let below = fabric.downlinks(host).into_iter().filter(|below| self.has_choice(*below));
-        below
-            .filter(|below| will_open(below) && self.election.evidence.is_closed(self.network.id, *below))
-            .collect()
-    }
-
     /// The hosts below that were told to leave, but may still send through the host.
     pub fn not_gone(&self, host: &Host) -> Vec<HostId> {
         let fabric = self.fabric();
         let must_leave = |below: &HostId| fabric.is_drained(host, *below) && self.has_choice(*below);
         let below = fabric.downlinks(host).into_iter().filter(must_leave);
-        // An open bond changes shortly after the tunnel is drained.
+        // A bond changes shortly after the tunnel is drained.
         let sends = |below: HostId| self.election.evidence.sends_by(self.network.id, below, host.id);
         below.filter(|below| self.link(*below, host.id) == Some(BfdState::Up) || sends(*below)).collect()
     }

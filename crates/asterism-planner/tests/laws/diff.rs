@@ -1,5 +1,5 @@
-//! P5 and P6: whatever rows a host has, one transaction brings it to its target (a bond is opened by one or
-//! two more), and foreign rows are not touched.
+//! P5 and P6: whatever rows a host has, one transaction brings it to its target (a second one may unblock
+//! ports), and foreign rows are not touched.
 
 use std::collections::BTreeSet;
 
@@ -28,18 +28,17 @@ proptest! {
         let found = diff(&wanted, &rows);
         let after = carry_out(&rows, &found.diff);
         let rest = diff(&wanted, &after);
-        // A bond is first created, then prepared, then opened. One with a new key is unblocked later.
+        // A port with a new key is unblocked later.
         let was_blocked = |port| found.diff.change_ports.iter().any(|it| it.port == port && it.is_blocked == Some(true));
         let is_expected = |change: &PortChange| {
             let is_blocked = change.is_blocked.filter(|blocks| *blocks || !was_blocked(change.port));
-            let rest = PortChange { mode: None, is_blocked, ..change.clone() };
+            let rest = PortChange { is_blocked, ..change.clone() };
             rest == PortChange::none(change.port, &change.name, change.network)
         };
         let is_left = rest.diff.len() - rest.diff.change_ports.len();
         prop_assert!(rest.diff.change_ports.iter().all(is_expected) && is_left == 0, "{:#?} is left over", rest.diff);
         prop_assert_eq!(rest.conflicts, found.conflicts);
-        let ready = carry_out(&after, &rest.diff);
-        let last = diff(&wanted, &carry_out(&ready, &diff(&wanted, &ready).diff)).diff;
+        let last = diff(&wanted, &carry_out(&after, &rest.diff)).diff;
         prop_assert!(last.is_empty(), "{last:#?} is left over");
     }
 

@@ -350,7 +350,7 @@ fn a_switch_that_is_too_old_is_a_note_with_what_it_lacks() {
         &world,
         expect![[r#"
         1 networks, 6 hosts, 10 links
-        Note OldSwitch: p1/c: Open vSwitch 2.7.3 is older than 2.13: no encrypted networks; no GRE over IPv6; planned moves of a center lose frames; not tested; upgrade it
+        Note OldSwitch: p1/c: Open vSwitch 2.7.3 is older than 2.13: no encrypted networks; no GRE over IPv6; not tested; upgrade it
     "#]],
     );
 }

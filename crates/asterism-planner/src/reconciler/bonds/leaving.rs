@@ -1,12 +1,11 @@
 //! Removes a tunnel only after it is no longer used.
 //!
 //! A host whose role changes, for example from standby to leaf, may still send over an uplink that it should
-//! no longer have. If both ends removed the tunnel at once, frames in transit would be lost, as would frames
-//! that others send there until they have learned the new path. So both ends keep the tunnel while the host
-//! has another wanted uplink that is up. The steps are: the host's bond is opened, the upper end announces
-//! that the tunnel must not be used, the bond changes to another uplink, and once the host shows this, the
-//! tunnel is removed. Nothing waits for a host that does not answer or has no other path, or for a
-//! tunnel that a conversion interrupts anyway.
+//! no longer have. If both ends removed the tunnel at once, frames in transit would be lost, and the bond
+//! might take a member that is not up. So both ends keep the tunnel while the host
+//! has another wanted uplink that is up. The upper end drains the tunnel, and it is removed once the host
+//! shows that its bond has moved. Nothing waits for a host that does not answer or has no other path, or for
+//! a tunnel that a conversion interrupts anyway.
 
 use asterism_model::{HostId, HostTarget, NetworkId, ObservedInterface, PortRole, TargetBridge, TargetPort};
 
@@ -56,16 +55,11 @@ pub fn keep_used(lanes: &Lanes, targets: &Targets<'_>, picture: &Picture, target
 }
 
 /// The orders for the tunnels that a host has kept.
-pub fn leave_unwanted(lanes: &Lanes, bridge: &TargetBridge, kept: &Peers) -> impl Iterator<Item = Order> {
+pub fn leave_unwanted(bridge: &TargetBridge, kept: &Peers) -> impl Iterator<Item = Order> {
     kept.get(&bridge.network).into_iter().flatten().filter_map(move |&peer| {
         let port =
             bridge.ports.values().find(|port| port.tunnels.iter().any(|tunnel| tunnel.peer == peer))?;
-        if port.role == PortRole::Uplink {
-            return Some(Order::Open);
-        }
-        // A host that moves before its bond is open would drop frames that still arrive over the old path.
-        let is_closed = lanes.view(bridge.network, peer).is_some_and(View::is_closed);
-        (!is_closed).then_some(Order::Drain { below: peer })
+        (port.role != PortRole::Uplink).then_some(Order::Drain { below: peer })
     })
 }
 

@@ -5,37 +5,33 @@
 //!
 //! | reason | decided by | [`Order`]s |
 //! |---|---|---|
-//! | a center is moved or drained | [`crate::succession`], in the log | open and drain, as part of the target |
+//! | a center is moved or drained | [`crate::succession`], in the log | drain, as part of the target |
 //! | the bond is new, and must start on its first uplink | [`steering`] | drain the others |
-//! | a better uplink works again | [`steering`] | open, then drain the others |
+//! | a better uplink works again | [`steering`] | drain the others |
 //! | a gateway's standby uses its patch, and its tunnel works again | [`steering`] | select the tunnel |
-//! | the host has a new role, and its uplink will be removed | [`leaving`] | open, then drain that uplink |
+//! | the host has a new role, and its uplink will be removed | [`leaving`] | drain that uplink |
 //! | the sentinel of its uplink has failed | [`leave_suspect`] | select the best other member |
 //!
-//! A reason only gives orders; [`orders`] makes rows of them. [`lacp`] and [`members`] keep a bond working
-//! while it changes.
+//! A reason only gives orders; [`orders`] makes rows of them. [`members`] keeps a bond working while it
+//! changes.
 
-mod lacp;
 mod leaving;
 mod members;
 mod orders;
 mod steering;
 
-use asterism_model::{HostId, HostTarget, PortRole, TargetBridge};
+use asterism_model::{HostTarget, PortRole, TargetBridge};
 
 use self::{
-    lacp::OpenBonds,
     leaving::leave_unwanted,
     orders::{Order, Orders},
     steering::Steering,
 };
-use super::hosts::Lanes;
 use crate::{
     Picture, Tick,
     diff::Difference,
     evidence::{Basis, Member, View},
     loop_guard::Peers,
-    scope::Scope,
 };
 
 pub use self::{leaving::keep_used, members::keep_members};
@@ -43,34 +39,19 @@ pub use self::{leaving::keep_used, members::keep_members};
 #[derive(Default)]
 pub struct Bonds {
     pub steering: Steering,
-    open: OpenBonds,
 }
 
 impl Bonds {
     /// What a host must do now for its own bonds and those below it. `leaving` is from [`keep_used`].
-    pub fn orders(&self, lanes: &Lanes, picture: &Picture, target: &HostTarget, leaving: &Peers) -> Orders {
+    pub fn orders(&self, picture: &Picture, target: &HostTarget, leaving: &Peers) -> Orders {
         let mut orders = Orders::default();
         for (&network, bridge) in &target.bridges {
             let view = View { picture, network };
             orders.add(network, self.steering.orders(target.host, view, bridge));
-            orders.add(network, leave_unwanted(lanes, bridge, leaving));
+            orders.add(network, leave_unwanted(bridge, leaving));
             orders.add(network, leave_suspect(view, bridge));
         }
         orders
-    }
-
-    /// Opens and drains in a host's target. Returns the hosts whose bonds cause a change of it.
-    pub fn change_target(
-        &mut self,
-        lanes: &mut Lanes,
-        picture: &Picture,
-        scope: &Scope,
-        orders: &Orders,
-        target: &mut HostTarget,
-    ) -> Peers {
-        let mut steered = orders.open_and_drain(target);
-        self.open.protect(lanes, picture, scope, target, &mut steered);
-        steered
     }
 
     /// Selects members in a host's next transaction.
@@ -78,12 +59,6 @@ impl Bonds {
         for network in orders.select(picture, found) {
             self.steering.selected(network, found.diff.host, now);
         }
-    }
-
-    /// The leader can no longer write to a host.
-    pub fn lose_host(&mut self, host: HostId, now: Tick) {
-        self.open.forget(host);
-        self.steering.reconsider_moves(now);
     }
 }
 

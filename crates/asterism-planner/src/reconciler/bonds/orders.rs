@@ -1,4 +1,4 @@
-//! The three changes of rows that move a bond.
+//! The two changes of rows that move a bond.
 
 use asterism_model::{
     BondMode, HostId, HostTarget, NetworkId, PortChange, gateway::patch_name, target::tunnel_name,
@@ -14,8 +14,6 @@ use crate::{
 /// What one host does in one network.
 #[derive(Debug, Clone, Copy)]
 pub enum Order {
-    /// Its bond accepts frames on all members, so that none is lost when it moves.
-    Open,
     /// It tells the bond of a host below not to use their tunnel.
     Drain { below: HostId },
     /// Its bond takes this member at once. A dead tunnel and a patch can't be drained.
@@ -30,30 +28,16 @@ impl Orders {
         self.0.extend(orders.into_iter().map(|order| (network, order)));
     }
 
-    /// These orders last, so they change the target. Returns the hosts whose bonds they move.
-    pub(super) fn open_and_drain(&self, target: &mut HostTarget) -> Peers {
+    /// Drains last, so they change the target. Returns the hosts whose bonds they move.
+    pub fn drain(&self, target: &mut HostTarget) -> Peers {
         let mut moved = Peers::new();
         for &(network, order) in &self.0 {
+            let Order::Drain { below } = order else { continue };
             let Some(bridge) = target.bridges.get_mut(&network) else { continue };
-            let host = match order {
-                Order::Open => {
-                    let Some(bond) = bridge.ports.values_mut().find(|port| port.tunnels.len() > 1) else {
-                        continue;
-                    };
-                    bond.is_open = true;
-                    target.host
-                }
-                Order::Drain { below } => {
-                    let port = bridge.ports.get_mut(&tunnel_name(network, below));
-                    let Some(bfd) = port.and_then(|port| port.tunnels.first_mut()?.bfd.as_mut()) else {
-                        continue;
-                    };
-                    bfd.is_drained = true;
-                    below
-                }
-                Order::Select(_) => continue,
-            };
-            moved.entry(network).or_default().insert(host);
+            let port = bridge.ports.get_mut(&tunnel_name(network, below));
+            let Some(bfd) = port.and_then(|port| port.tunnels.first_mut()?.bfd.as_mut()) else { continue };
+            bfd.is_drained = true;
+            moved.entry(network).or_default().insert(below);
         }
         moved
     }
@@ -62,7 +46,7 @@ impl Orders {
     pub(super) fn select(&self, picture: &Picture, found: &mut Difference) -> Vec<NetworkId> {
         let selected = self.0.iter().filter(|&&(network, order)| match order {
             Order::Select(member) => set_primary(View { picture, network }, member, found),
-            Order::Open | Order::Drain { .. } => false,
+            Order::Drain { .. } => false,
         });
         selected.map(|(network, _)| *network).collect()
     }

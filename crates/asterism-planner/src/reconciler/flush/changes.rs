@@ -22,8 +22,8 @@ pub fn add(lanes: &Lanes, view: View<'_>, job: &Job, found: &mut Difference) -> 
     let has_beacon = || view.uplink().is_some_and(|(_, port)| port.has_beacon);
     let changes = match job {
         Job::Flush(peer) => return add_flush(view, *peer, found),
-        // The other jobs change the uplink, so each needs a closed bond and a transaction of its own.
-        _ if found.scope.contains(network) || view.runs_lacp() => return Progress::Later,
+        // The other jobs change the uplink, so each needs a transaction of its own.
+        _ if found.scope.contains(network) => return Progress::Later,
         Job::StopBeacon if has_beacon() => at_root(view, |patch| Beacon::Stop { patch }),
         Job::StopBeacon => Vec::new(),
         _ if has_beacon() => return Progress::Later,

@@ -108,14 +108,12 @@ impl Affected {
 /// What a host's target contains about one of its peers in a network.
 #[derive(PartialEq, Eq)]
 enum End {
-    /// With its position in the order of preference, and whether the bond is open.
+    /// With its position in the order of preference.
     Uplink {
         place: usize,
-        is_open: bool,
     },
     Downlink {
         is_drained: bool,
-        is_open: bool,
     },
 }
 
@@ -141,11 +139,11 @@ fn ends(
     let Some(fabric) = Fabric::of(members, network) else { return ends };
     let pools = network.pools.keys().filter(|pool| pools.is_none_or(|pools| pools.contains(pool)));
     for host in pools.flat_map(|pool| members.of_star(network, *pool)) {
-        let (host, uplinks, is_open) = (host.id, fabric.uplinks(host), fabric.is_open(host));
+        let (host, uplinks) = (host.id, fabric.uplinks(host));
         for (place, uplink) in uplinks.into_iter().enumerate() {
             let is_drained = members.get(uplink).is_some_and(|above| fabric.is_drained(above, host));
-            ends.entry(host).or_default().insert(uplink, End::Uplink { place, is_open });
-            ends.entry(uplink).or_default().insert(host, End::Downlink { is_drained, is_open });
+            ends.entry(host).or_default().insert(uplink, End::Uplink { place });
+            ends.entry(uplink).or_default().insert(host, End::Downlink { is_drained });
         }
     }
     ends

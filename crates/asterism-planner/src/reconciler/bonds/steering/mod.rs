@@ -177,13 +177,13 @@ fn next_rank(fabric: &Fabric<'_>, moves: &Moves, now: Tick) -> Option<Rank> {
         let hosts = moves.iter().filter(|(_, bond)| is_meant(bond));
         hosts.filter_map(|(host, _)| fabric.rank(fabric.takes_part(*host)?)).min()
     };
-    first(&Move::is_open).or_else(|| first(&|bond| bond.is_due(now) && !bond.leaves_patch()))
+    first(&Move::is_running).or_else(|| first(&|bond| bond.is_due(now) && !bond.leaves_patch()))
 }
 
 /// The hosts whose rows differ from their targets, each with the host whose move causes this.
 fn changed_rows(moves: &Moves) -> BTreeSet<(HostId, HostId)> {
     let rows = moves.iter().flat_map(|(host, bond)| {
-        let own = (bond.is_open() || bond.selects()).then_some(*host);
+        let own = bond.selects().then_some(*host);
         bond.drained.iter().copied().chain(own).map(|changed| (changed, *host))
     });
     rows.collect()

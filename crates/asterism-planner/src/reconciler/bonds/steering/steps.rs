@@ -4,9 +4,9 @@
 //! |---|---|---|---|
 //! | starting | has no uplink yet | all but the first | the first is up |
 //! | waiting | is on a detour | none | the better uplink has worked long enough |
-//! | opening | opens | all but the better and the active one | the host shows both |
-//! | draining | is open | all but the better one | the bond sends through it |
-//! | settling | is open | none | other switches have learned the new path |
+//! | preparing | is on a detour | all but the better and the active one | the host shows the drains |
+//! | draining | switches | all but the better one | the bond sends through it |
+//! | settling | has switched | none | other switches have learned the new path |
 //! | on patch | sends into a gateway's VLAN | none | its tunnel has worked long enough |
 //! | selecting | is told to use the tunnel | none | the transaction is sent |
 //!
@@ -47,7 +47,7 @@ enum Step {
     /// The host is on a detour and can't leave it now.
     Stuck,
     Waiting,
-    Opening,
+    Preparing,
     Draining,
     Settling,
     OnPatch,
@@ -59,8 +59,8 @@ impl Move {
         Self { step, to, until, drained: Vec::new() }
     }
 
-    pub fn is_open(&self) -> bool {
-        matches!(self.step, Step::Opening | Step::Draining | Step::Settling)
+    pub fn is_running(&self) -> bool {
+        matches!(self.step, Step::Preparing | Step::Draining | Step::Settling)
     }
 
     /// Whether it has waited long enough.
@@ -72,7 +72,7 @@ impl Move {
         (!matches!(self.step, Step::Overdue | Step::Stuck)).then_some(self.until)
     }
 
-    /// Such a move opens no bond, and waits for no other host.
+    /// Such a move drains no tunnel, and waits for no other host.
     pub fn leaves_patch(&self) -> bool {
         matches!(self.step, Step::OnPatch | Step::Selecting)
     }
@@ -83,10 +83,8 @@ impl Move {
 
     /// The order for the bond itself.
     pub fn order(&self, view: View<'_>) -> Option<Order> {
-        if self.selects() && !view.picture.lags && !view.runs_lacp() {
-            return Some(Order::Select(Member::Tunnel(view.tunnel_beside_patch()?)));
-        }
-        self.is_open().then_some(Order::Open)
+        let is_due = self.selects() && !view.picture.lags;
+        view.tunnel_beside_patch().filter(|_| is_due).map(|peer| Order::Select(Member::Tunnel(peer)))
     }
 
     pub fn wait(&self) -> Wait {
@@ -94,7 +92,7 @@ impl Move {
             Step::Starting | Step::Overdue => "this first uplink to come up",
             Step::Stuck => "a working path before its bond returns to this uplink",
             Step::Waiting | Step::OnPatch => "this uplink to stay up before its bond returns to it",
-            Step::Opening => "its bond to open before it returns to this uplink",
+            Step::Preparing => "its idle uplinks to be drained before its bond returns to this uplink",
             Step::Draining | Step::Selecting => "its bond to return to this uplink",
             Step::Settling => "other switches to learn that its bond has returned to this uplink",
         };
@@ -125,7 +123,7 @@ impl Situation<'_> {
             let goes_on = |bond: &&Move| bond.step == Step::OnPatch || bond.selects() && bond.until > now;
             return Some(bond.filter(goes_on).cloned().unwrap_or(first));
         }
-        let running = bond.filter(|bond| is_calm && bond.is_open() && bond.until > now);
+        let running = bond.filter(|bond| is_calm && bond.is_running() && bond.until > now);
         match running {
             Some(bond) if bond.step == Step::Settling => return Some(bond.clone()),
             Some(bond) if its.sends_by(bond.to) => {
@@ -144,15 +142,19 @@ impl Situation<'_> {
         let Some(bond) = goes_on else {
             return Some(Move::new(Step::Waiting, to, now + flaps.extend_timeout(timing::BOND_HOLD, now)));
         };
-        let is_left = |peer: &HostId| its.link(*peer) != Some(BfdState::Up);
-        let has_opened = !its.is_closed() && !its.picture.lags && bond.drained.iter().all(is_left);
-        Some(match bond.step == Step::Opening && has_opened {
-            true => Move {
-                drained: self.others(host, to),
-                ..Move::new(Step::Draining, to, now + timing::BOND_STEP)
-            },
-            false => bond.clone(),
-        })
+        Some(if bond.step == Step::Preparing { self.drain_active(host, bond.clone()) } else { bond.clone() })
+    }
+
+    /// The step after preparing, if the host has no other idle uplink left.
+    fn drain_active(&self, host: &Host, bond: Move) -> Move {
+        let is_up = |peer: &HostId| self.view(host.id).and_then(|its| its.link(*peer)) == Some(BfdState::Up);
+        if bond.drained.iter().any(is_up) {
+            return bond;
+        }
+        Move {
+            drained: self.others(host, bond.to),
+            ..Move::new(Step::Draining, bond.to, self.now + timing::BOND_STEP)
+        }
     }
 
     /// The first step of a move that is due. Idle uplinks are drained first, so that the bond changes once.
@@ -162,7 +164,10 @@ impl Situation<'_> {
         }
         let mut drained = self.others(host, bond.to);
         drained.retain(|peer| !self.view(host.id).is_some_and(|its| its.sends_by(*peer)));
-        Move { drained, ..Move::new(Step::Opening, bond.to, self.now + timing::BOND_STEP) }
+        self.drain_active(
+            host,
+            Move { drained, ..Move::new(Step::Preparing, bond.to, self.now + timing::BOND_STEP) },
+        )
     }
 
     /// The move of a host that has no working uplink, and is about to get its first one.

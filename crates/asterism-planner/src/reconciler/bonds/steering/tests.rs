@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use asterism_model::{BondMode, HostId, NetworkId};
+use asterism_model::{HostId, NetworkId};
 use asterism_testkit::World;
 
 const NETWORK: NetworkId = NetworkId(1);
@@ -45,15 +45,6 @@ fn run(world: &mut World, time: Duration) {
         world.pass(Duration::from_millis(10));
     }
     world.deliver_all();
-}
-
-fn forwards_bpdus(world: &World, host: HostId) -> bool {
-    world.hosts[&host].rows.bridges.values().any(|bridge| bridge.settings.forwards_bpdus == Some(true))
-}
-
-fn is_closed(world: &World, host: HostId) -> bool {
-    let mut ports = world.hosts[&host].rows.bridges.values().flat_map(|bridge| bridge.ports.values());
-    ports.all(|port| port.mode == Some(BondMode::Backup))
 }
 
 /// Cuts a link until the bond has left it.
@@ -124,30 +115,6 @@ fn a_bond_takes_the_best_uplink_that_works() {
     flap(&mut world, STANDBY, ROOT);
     assert_eq!(world.active_uplink(NETWORK, STANDBY), Some(ROOT_STANDBY));
     time_until(&mut world, STANDBY, ROOT);
-}
-
-#[test]
-fn a_bond_opens_only_when_the_switches_above_have_stopped_link_local_frames() {
-    let mut world = world();
-    flap(&mut world, LEAF, CENTER);
-    world.hosts.get_mut(&CENTER).unwrap().is_stalled = true;
-    run(&mut world, Duration::from_millis(2500));
-    assert!(!forwards_bpdus(&world, CENTER) && is_closed(&world, LEAF), "{}", world.describe());
-    world.hosts.get_mut(&CENTER).unwrap().is_stalled = false;
-    assert!(time_until(&mut world, LEAF, CENTER) < Duration::from_millis(500));
-}
-
-#[test]
-fn link_local_frames_resume_only_when_the_switch_below_has_closed_its_bond() {
-    let mut world = world();
-    flap(&mut world, LEAF, CENTER);
-    time_until(&mut world, LEAF, CENTER);
-    world.hosts.get_mut(&LEAF).unwrap().is_stalled = true;
-    run(&mut world, Duration::from_secs(2));
-    assert!(!forwards_bpdus(&world, CENTER) && is_closed(&world, LEAF), "{}", world.describe());
-    world.hosts.get_mut(&LEAF).unwrap().is_stalled = false;
-    run(&mut world, Duration::from_millis(100));
-    assert!(forwards_bpdus(&world, CENTER), "{}", world.describe());
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Tests the simulation itself and runs some fixed seeds.
 
-use asterism_chaos::protocol::{Breakage, Options, run};
+use asterism_chaos::protocol::{Breakage, FaultKind, Options, plan_of, run};
 use clap::ValueEnum as _;
 
 #[test]
@@ -15,6 +15,15 @@ fn these_seeds_of_the_protocol_keep_every_promise() {
 #[test]
 fn external_more_seeds_of_the_protocol_keep_every_promise() {
     assert_kept((5..=16).chain([200_834, 200_511, 300_656, 301_069, 400_244, 502_229, 2_527]));
+}
+
+#[test]
+fn distance_alone_causes_no_election_and_a_silent_leader_is_replaced() {
+    let is_farthest = |kind: &FaultKind| matches!(kind, FaultKind::DistanceAlone(it) if it.round_trip_ms == 300 && it.sites > 2);
+    let place = |seed| plan_of(seed, &Options::default()).iter().position(|fault| is_farthest(&fault.kind));
+    let (seed, place) = (1..).find_map(|seed| Some((seed, place(seed)?))).expect("the search has no end");
+    let report = run(seed, &Options { only: Some(vec![place]), ..Options::default() });
+    assert_eq!((report.violation, report.crashes), (None, 1), "seed {seed}");
 }
 
 fn assert_kept(seeds: impl Iterator<Item = u64>) {

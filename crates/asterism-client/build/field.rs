@@ -43,7 +43,9 @@ impl Field {
             (scalar.unwrap_or_else(|| panic!("SCALARS lacks {element:?} for {name}")).1.into(), String::new())
         };
         let (kind, value) = if source.is_map() {
-            let value = format!("message.{name}.into_iter().map(|(key, it)| (key, {convert}(it))).collect()");
+            let value = format!(
+                "message.{name}.into_iter().map(|(key, it)| (key.to_string(), {convert}(it))).collect()"
+            );
             (format!("std::collections::BTreeMap<String, {kind}>"), value)
         } else if source.is_list() {
             (format!("Vec<{kind}>"), format!("message.{name}.into_iter().map({convert}).collect()"))
@@ -54,7 +56,7 @@ impl Field {
         } else {
             (kind, format!("{convert}(message.{name})"))
         };
-        let value = if convert.is_empty() { format!("message.{name}") } else { value };
+        let value = if convert.is_empty() && !source.is_map() { format!("message.{name}") } else { value };
         let name = name.strip_suffix("_ms").filter(|_| is_time).unwrap_or(name).into();
         Self { name, doc, value, is_omitted: false, is_flattened: false, kind }
     }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 use asterism_model::{HostPort, Name, NodeId};
 use openraft::SnapshotPolicy;
 
-use crate::StartError;
+use crate::{StartError, Timing, timing::MAX_LEASE};
 
 /// One replica's place in its cluster.
 #[derive(Debug, Clone)]
@@ -41,28 +41,6 @@ impl ReplicaConfig {
     }
 }
 
-/// Election timeouts. A leader that died is replaced after `election_max` (its lease) and one more wait
-/// between `election_min` and `election_max`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Timing {
-    pub heartbeat: Duration,
-    pub election_min: Duration,
-    pub election_max: Duration,
-}
-
-impl Default for Timing {
-    /// For replicas on one LAN: 100 ms, 225 ms, 450 ms. Four heartbeats may be missed, and a leader that died
-    /// is replaced in 0.7 to 0.9 s; the sum of both waits has to stay below the second that operators are
-    /// promised.
-    fn default() -> Self {
-        Self {
-            heartbeat: Duration::from_millis(100),
-            election_min: Duration::from_millis(225),
-            election_max: Duration::from_millis(450),
-        }
-    }
-}
-
 /// The openraft configuration for this replica.
 ///
 /// # Errors
@@ -87,7 +65,7 @@ impl ReplicaConfig {
         if self.snapshot_every == 0 {
             return Err(invalid("snapshot_every", "0 entries", "1 or more"));
         }
-        let Timing { heartbeat, election_min, election_max } = self.timing;
+        let Timing { heartbeat, election_min, election_max, .. } = self.timing;
         if heartbeat < Duration::from_millis(1) {
             return Err(invalid("heartbeat", &format!("{heartbeat:?}"), "1 ms or more"));
         }
@@ -103,7 +81,10 @@ impl ReplicaConfig {
     }
 
     fn openraft(&self) -> Result<openraft::Config, StartError> {
-        let Timing { heartbeat, election_min, election_max } = self.timing;
+        let Timing { heartbeat, election_min, election_max, is_adaptive } = self.timing;
+        // `Participant::time_elections` acts before these expire.
+        let (election_min, election_max) =
+            if is_adaptive { (MAX_LEASE / 2, MAX_LEASE) } else { (election_min, election_max) };
         let config = openraft::Config {
             cluster_name: self.cluster.to_string(),
             heartbeat_interval: millis(heartbeat),
@@ -121,7 +102,8 @@ impl ReplicaConfig {
             enable_leader_restore: Some(false),
             // A leader without a majority falls silent from time to time, so that the one voter that it still
             // reaches may elect another.
-            quorum_loss_probe_interval: Some(millis(election_max).saturating_mul(5).div_ceil(2)),
+            quorum_loss_probe_interval: (!is_adaptive)
+                .then(|| millis(election_max).saturating_mul(5).div_ceil(2)),
             // A follower that lost entries is refused before openraft learns of it, unless its version
             // reports no history. Then the leader sends them again, instead of panicking.
             allow_log_reversion: Some(true),
@@ -164,6 +146,13 @@ mod tests {
     fn the_defaults_are_valid() {
         let config = config().validate().unwrap();
         assert_eq!(config.enable_pre_vote, Some(true));
+    }
+
+    #[test]
+    fn configured_timeouts_are_those_of_openraft() {
+        let timing = Timing { is_adaptive: false, ..Timing::default() };
+        let config = ReplicaConfig { timing, ..config() }.validate().unwrap();
+        assert_eq!((config.election_timeout_min, config.election_timeout_max), (225, 450));
         assert_eq!(config.quorum_loss_probe_interval, Some(1125));
     }
 

@@ -29,9 +29,10 @@ mod participant;
 mod recovery;
 mod rehearsal;
 mod replica;
+mod timing;
 mod types;
 
-pub use config::{ReplicaConfig, Timing};
+pub use config::ReplicaConfig;
 pub use data_dir::set_aside;
 pub use error::{
     ConnectError, FatalError, InitError, MembershipError, ProposeError, ReadError, Remedy, StartError,
@@ -45,6 +46,7 @@ pub use rehearsal::{occupant, rehearse};
 pub use replica::{
     Applied, Leadership, MemberStatus, Peer, Proposed, RaftService, Replica, Role, Status, View, WINDOW_BYTES,
 };
+pub use timing::{Timeouts, Timing};
 
 /// The pieces of a replica, for simulations and tests that put them together on other disks, networks and
 /// clocks.
@@ -68,6 +70,7 @@ pub mod parts {
             Sender,
         },
         proto::Envelope,
+        timing::ANSWER,
         types::{
             Address, Answer, CommittedLeaderId, Entry, LeaderId, LogId, Membership, Payload, Proposal,
             Snapshot, SnapshotMeta, StoredMembership, TokioTypes, Types, Vote,

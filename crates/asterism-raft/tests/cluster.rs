@@ -11,7 +11,7 @@ use asterism_model::{
     Effect, Encapsulation, FeatureLevel, NetworkSpec, NodeId, Operation, PoolAttachmentSpec, Reply,
     RequestId, Resilience, SessionId, Timestamp,
 };
-use asterism_raft::{ProposeError, ReadError, Role, Timing, TransferError};
+use asterism_raft::{ProposeError, ReadError, Role, TransferError};
 use futures::future::{join_all, try_join_all};
 
 #[tokio::test]
@@ -290,11 +290,11 @@ async fn leadership_is_not_handed_to_a_node_that_cannot_take_it() {
 /// A message that was given up for its size and sent again would never arrive, and nothing behind it either.
 #[tokio::test]
 async fn a_large_command_is_committed_over_a_slow_line_and_so_is_what_follows() {
-    let mut cluster = Cluster::with(3, Settings { timing: Timing::default(), ..Settings::default() }).await;
+    let mut cluster = Cluster::new(3).await;
     let (_, away) = cluster.leader_and_follower().await;
     cluster.kill(away);
-    // Two seconds for the command, where an answer to a small message is waited for one.
-    cluster.slow_down(512 << 10);
+    // Four seconds for the command, where an answer to a small message is waited for three.
+    cluster.slow_down(256 << 10);
     cluster.commit(long_command(30_000)).await;
     assert!(is_applied(&cluster.commit(add_pool("next")).await.reply));
 }

@@ -70,7 +70,8 @@ impl Consensus {
         let voters = members.iter().filter(|member| member.voter);
         let takes_part = |member: &&MemberStatus| {
             let node = member.peer.node;
-            let is_silent = member.last_heard.is_some_and(|silence| silence > self.failover);
+            let is_silent =
+                member.last_heard.is_some_and(|silence| silence > self.replica.timeouts().failover());
             !gone.contains(&node) && (node == self.node || !is_silent)
         };
         Voters { all: voters.clone().count(), left: voters.filter(takes_part).count() }

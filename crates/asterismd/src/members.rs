@@ -22,7 +22,7 @@ pub async fn run(replica: Replica, clock: Clock, failover: Duration, stopped: wa
         let node = participant.node();
         info!(%node, "{}", waits_for(node, participant.local_node.addresses.own()));
     }
-    let mut task = MembershipTask::new(participant.clone(), Daemon { replica, clock }, failover);
+    let mut task = MembershipTask::new(participant.clone(), Daemon { replica, clock });
     let mut ticks = Ticks::new(PACE, stopped);
     while ticks.tick().await {
         task.step().await;

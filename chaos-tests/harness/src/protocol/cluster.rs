@@ -32,6 +32,13 @@ impl Cluster {
         Some((chosen, self.links.raft(chosen)?))
     }
 
+    /// The term and the id of the newest leader that runs.
+    pub fn leader(&self) -> Option<(u64, u64)> {
+        let running = (1..=self.count).filter_map(|id| self.links.raft(id));
+        let metrics = running.map(|raft| raft.metrics().borrow_watched().clone());
+        metrics.filter(|it| it.state.is_leader()).map(|it| (it.current_term, it.id)).max()
+    }
+
     pub fn view(&self, node: u64) -> Option<View> {
         self.machines().get(&node).map(StateMachine::view)
     }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt, time::Duration};
 
-use super::network::LinkQuality;
+use super::{distance::Distance, network::LinkQuality};
 use crate::sim::Rng;
 
 /// A fault and its time.
@@ -35,6 +35,10 @@ pub enum FaultKind {
     Join,
     Storm(LinkQuality),
     Calm,
+    /// The replicas move to sites.
+    Distance(Distance),
+    /// The same after all faults are repaired. The leader must stay, until it loses power.
+    DistanceAlone(Distance),
     /// Transfers leadership to the node.
     Transfer {
         to: u64,
@@ -87,6 +91,26 @@ pub(super) fn plan(rng: &mut Rng, replicas: u64, phase: Duration) -> Vec<Fault> 
         }
         plan.push(Fault { at, kind: draw(rng, replicas) });
     }
+}
+
+/// Generates the faults that need sites.
+pub(super) fn of_sites(rng: &mut Rng, replicas: u64, phase: Duration) -> Vec<Fault> {
+    if replicas < 3 || !rng.chance(33) {
+        return Vec::new();
+    }
+    let distance = Distance::draw(rng, replicas);
+    let site = rng.below(distance.sites);
+    let is_there = |node| distance.site_of(node) == site;
+    let pairs = (1..=replicas).flat_map(|from| (1..=replicas).map(move |to| (from, to)));
+    let ways = pairs.filter(|(from, to)| is_there(*from) != is_there(*to)).collect();
+    let moved = rng.millis(4_000, 10_000);
+    let cut = moved + rng.millis(0, 5_000);
+    vec![
+        Fault { at: moved, kind: FaultKind::Distance(distance) },
+        Fault { at: cut, kind: FaultKind::Cut { ways, shape: "a site" } },
+        Fault { at: cut + rng.millis(500, 4_500), kind: FaultKind::Join },
+        Fault { at: phase, kind: FaultKind::DistanceAlone(distance) },
+    ]
 }
 
 fn draw(rng: &mut Rng, replicas: u64) -> FaultKind {

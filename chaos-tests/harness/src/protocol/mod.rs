@@ -8,6 +8,9 @@
 //! Machines are also reverted to a backup, emptied, and copied, one at a time. Their peers refuse them by the
 //! product's own rules, and its membership task readmits them. Half of the runs end in a `disaster`.
 //!
+//! In a third of the runs, the replicas move to distant sites, one of which is cut off. These runs also check
+//! that `distance` alone causes no election, and that a silent leader is replaced in time.
+//!
 //! Not covered: gRPC and TLS between replicas, RocksDB (tested in `asterism-raft`), and `Replica`, which
 //! depends on tokio. The error classification of `Replica::propose` and the choice of a successor in
 //! `Replica::transfer_leadership` are modelled.
@@ -16,6 +19,7 @@ mod client;
 mod cluster;
 mod disaster;
 mod disk;
+mod distance;
 mod faults;
 mod network;
 mod node;
@@ -50,7 +54,10 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The faults of a run.
 pub fn plan_of(seed: u64, options: &Options) -> Vec<Fault> {
-    let all = faults::plan(&mut Rng::of(seed, "faults"), options.replicas_of(seed), FIRST_PHASE);
+    let replicas = options.replicas_of(seed);
+    let mut all = faults::of_sites(&mut Rng::of(seed, "sites"), replicas, FIRST_PHASE);
+    all.extend(faults::plan(&mut Rng::of(seed, "faults"), replicas, FIRST_PHASE));
+    all.sort_by_key(|fault| fault.at);
     let is_kept = |place: usize| options.only.as_ref().is_none_or(|only| only.contains(&place));
     all.into_iter().enumerate().filter(|(place, _)| is_kept(*place)).map(|(_, fault)| fault).collect()
 }

@@ -11,7 +11,7 @@ use std::{
 
 use asterism_model::NodeId;
 use asterism_raft::parts::{
-    Address, Envelope, LocalNode, LogId, Misdirected, Snapshot, SnapshotData, Vote, read_snapshot,
+    ANSWER, Address, Envelope, LocalNode, LogId, Misdirected, Snapshot, SnapshotData, Vote, read_snapshot,
 };
 use openraft::{
     AsyncRuntime as _, OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2,
@@ -24,11 +24,16 @@ use openraft::{
 };
 use tokio::sync::oneshot;
 
-use super::{Raft, Types, peer::Process, runtime::SimRuntime};
+use super::{
+    Raft, Types,
+    distance::{Distance, Flow, Sites},
+    peer::Process,
+    runtime::SimRuntime,
+};
 use crate::sim::Rng;
 
-/// As in production: a peer syncs its disk before it answers.
-const APPEND_DEADLINE: Duration = Duration::from_secs(1);
+/// A message is lost when its connection breaks, which the sender notices after this time.
+const BROKEN: Duration = Duration::from_millis(100);
 /// A lost snapshot is noticed after this long; production waits longer, for snapshots that are larger.
 const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(3);
 
@@ -48,6 +53,7 @@ struct State {
     /// The cut links; each entry is one direction.
     cut: BTreeSet<(u64, u64)>,
     quality: LinkQuality,
+    sites: Sites,
 }
 
 /// Loss, duplication and delay of messages.
@@ -71,6 +77,7 @@ impl Links {
             copies: BTreeSet::new(),
             cut: BTreeSet::new(),
             quality: LinkQuality::HEALTHY,
+            sites: Sites::default(),
         };
         Self(Arc::new(Mutex::new(state)))
     }
@@ -95,6 +102,10 @@ impl Links {
         self.state().quality = quality;
     }
 
+    pub fn set_distance(&self, distance: Option<Distance>) {
+        self.state().sites.distance = distance;
+    }
+
     /// Replaces the set of cut links.
     pub fn cut(&self, ways: impl IntoIterator<Item = (u64, u64)>) {
         self.state().cut = ways.into_iter().collect();
@@ -110,13 +121,14 @@ impl Links {
     }
 
     /// How long a message takes, or `None` if it is lost.
-    fn way(&self, from: u64, to: u64) -> Option<Duration> {
-        let mut state = self.state();
+    fn way(&self, flow: Flow) -> Option<Duration> {
+        let state = &mut *self.state();
         let quality = state.quality;
         let is_lost = state.rng.chance(quality.lost_percent);
         let is_slow = state.rng.chance(20);
         let span = state.rng.micros(100, if is_slow { quality.slow_ms * 1000 } else { 1_000 });
-        (!is_lost && !state.cut.contains(&(from, to))).then_some(span)
+        (!is_lost && !state.cut.contains(&(flow.from, flow.to)))
+            .then(|| span + state.sites.delay(flow, &mut state.rng))
     }
 
     /// The delay of a duplicate, if the message is duplicated.
@@ -171,7 +183,7 @@ impl Network {
     }
 
     pub fn client(&self, to: u64) -> Client {
-        Client { network: self.clone(), to }
+        Client { network: self.clone(), to, carries_entries: false }
     }
 }
 
@@ -179,6 +191,10 @@ impl RaftNetworkFactory<Types> for Network {
     type Network = Client;
 
     async fn new_client(&mut self, target: u64, _: &Address) -> Client {
+        Client { carries_entries: true, ..self.client(target) }
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, _: &Address) -> Client {
         self.client(target)
     }
 }
@@ -188,6 +204,7 @@ impl RaftNetworkFactory<Types> for Network {
 pub(super) struct Client {
     network: Network,
     to: u64,
+    carries_entries: bool,
 }
 
 impl Client {
@@ -202,13 +219,15 @@ impl Client {
         F: Future<Output = Result<A, Misdirected>> + Send + 'static,
     {
         let (sender, answer) = oneshot::channel();
-        let Self { network: own, to } = self.clone();
+        let Self { network: own, to, carries_entries } = self.clone();
         if !own.is_alive() {
             return Err(refused("the sender has stopped"));
         }
         let envelope = own.write(to).map_err(refused)?;
         let (from, links) = (own.node, own.links.clone());
-        let (way, copy) = (links.way(from, to), links.copy());
+        let flow = Flow { from, to, is_answer: false, carries_entries };
+        let flow_back = Flow { from: to, to: from, is_answer: true, ..flow };
+        let (way, copy) = (links.way(flow), links.copy());
         let _detached = SimRuntime::spawn(async move {
             let Some(span) = way else { return };
             SimRuntime::sleep(span).await;
@@ -219,7 +238,7 @@ impl Client {
             };
             let served = serve.clone()(peer.clone(), envelope.clone()).await;
             let reply = served.and_then(|answer| Ok((peer.transport.write(from)?, answer)));
-            if let (Some(back), true) = (links.way(to, from), own.is_alive()) {
+            if let (Some(back), true) = (links.way(flow_back), own.is_alive()) {
                 SimRuntime::sleep(back).await;
                 let _ = sender.send(reply);
             }
@@ -238,9 +257,8 @@ impl Client {
                 }
                 Err(refused(refusal))
             }
-            // The message was lost, so the sender times out.
             Ok(Err(_)) => {
-                SimRuntime::sleep(deadline).await;
+                SimRuntime::sleep(BROKEN).await;
                 Err(Unanswered::Timeout)
             }
             Err(_) => Err(Unanswered::Timeout),
@@ -303,23 +321,22 @@ impl RaftNetworkV2<Types> for Client {
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<Types>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<AppendResult<Types>, RPCError<Types>> {
-        let deadline = if rpc.entries.is_empty() { option.soft_ttl() } else { APPEND_DEADLINE };
         let sent = rpc.clone();
         let serve = move |peer: Process, from| async move { peer.append(from, sent).await };
-        let answer = self.consult(RPCTypes::AppendEntries, deadline, serve).await?;
+        let answer = self.consult(RPCTypes::AppendEntries, ANSWER, serve).await?;
         self.network.local_node.appended(NodeId(self.to), &rpc, answer).map_err(unnoted)
     }
 
     async fn vote(
         &mut self,
         rpc: VoteRequest<Types>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let vote = rpc.vote;
         let serve = move |peer: Process, from| async move { peer.vote(from, rpc).await };
-        let answer = self.consult(RPCTypes::Vote, option.soft_ttl(), serve).await?;
+        let answer = self.consult(RPCTypes::Vote, ANSWER, serve).await?;
         if answer.vote_granted {
             self.acknowledged(&vote, None)?;
         }
@@ -329,10 +346,10 @@ impl RaftNetworkV2<Types> for Client {
     async fn pre_vote(
         &mut self,
         rpc: VoteRequest<Types>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let serve = move |peer: Process, _| async move { peer.pre_vote(rpc).await };
-        self.consult(RPCTypes::Vote, option.soft_ttl(), serve).await
+        self.consult(RPCTypes::Vote, ANSWER, serve).await
     }
 
     async fn full_snapshot(
@@ -364,7 +381,7 @@ impl RaftNetworkV2<Types> for Client {
     async fn transfer_leader(
         &mut self,
         rpc: TransferLeaderRequest<Types>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
         let serve = move |peer: Process, _| async move {
             peer.raft
@@ -372,6 +389,6 @@ impl RaftNetworkV2<Types> for Client {
                 .await
                 .map_err(|fatal| Misdirected::Stopped(fatal.to_string()))
         };
-        self.consult(RPCTypes::TransferLeader, option.soft_ttl(), serve).await
+        self.consult(RPCTypes::TransferLeader, ANSWER, serve).await
     }
 }

@@ -183,7 +183,7 @@ impl Node {
         } else {
             links.plug(process.clone());
         }
-        start_tasks(process.clone(), Timing::default());
+        start_tasks(process.clone());
         self.alive = Some(Alive { process, machine, log, disk });
         Ok(vote)
     }

@@ -4,9 +4,9 @@ use std::{sync::Arc, time::Duration};
 
 use asterism_model::{Command, MemberChange, Operation, Timestamp};
 use asterism_raft::{
-    Participant, Peer, Timing, Transport,
+    Participant, Peer, Transport,
     membership::{Controller, MembershipTask, PACE, STEP},
-    parts::{Address, Description, Proposal, Question, Sender},
+    parts::{ANSWER, Address, Description, Proposal, Question, Sender},
 };
 use openraft::AsyncRuntime as _;
 
@@ -27,7 +27,9 @@ pub(super) fn address(node: u64) -> Address {
 }
 
 /// Starts the tasks that a daemon runs beside openraft. They end with the process.
-pub(super) fn start_tasks(process: Process, timing: Timing) {
+pub(super) fn start_tasks(process: Process) {
+    let _detached = SimRuntime::spawn(process.clone().time_elections());
+    let _detached = SimRuntime::spawn(process.clone().measure_round_trips());
     let searching = process.clone();
     let _detached = SimRuntime::spawn(async move {
         while searching.transport.is_alive() {
@@ -35,8 +37,8 @@ pub(super) fn start_tasks(process: Process, timing: Timing) {
         }
     });
     let _detached = SimRuntime::spawn(async move {
-        process.ask_for_clearance(timing.election_max).await;
-        let mut task = MembershipTask::new(process.clone(), Daemon(process.clone()), timing.election_max * 2);
+        process.ask_for_clearance().await;
+        let mut task = MembershipTask::new(process.clone(), Daemon(process.clone()));
         while process.transport.is_alive() {
             tokio::join!(task.step(), SimRuntime::sleep(PACE));
         }
@@ -86,6 +88,14 @@ impl Transport for Network {
         let (envelope, description) = self.client(peer.node.0).ask(deadline, serve).await?;
         let ((), sender) = self.local_node.open_from_refused(&envelope, peer.node).map_err(refused)?;
         Ok((sender, description))
+    }
+
+    async fn ping(&self, peer: &Peer, deadline: Duration) -> bool {
+        self.probe(peer, deadline).await.is_ok()
+    }
+
+    async fn reach_machine(&self, peer: &Peer) {
+        drop(self.client(peer.node.0).ask(ANSWER, |_, _| async { Ok(()) }).await);
     }
 
     async fn renew(&self, peer: &Peer, loss: Option<&str>, deadline: Duration) -> Result<(), Unanswered> {

@@ -19,6 +19,7 @@ use super::{
     client::Client,
     cluster::{Cluster, write},
     disaster::Disaster,
+    distance::Distance,
     network::{LinkQuality, Links},
     node::Node,
     peer::address,
@@ -36,6 +37,10 @@ const COPY: u64 = 100;
 const GATHERING: Duration = Duration::from_secs(5);
 /// Fault-free time in which the other nodes can detect the revert.
 const HEARING: Duration = Duration::from_millis(600);
+/// How long distance is the only fault.
+const DISTANCE_ALONE: Duration = Duration::from_secs(30);
+/// Time limit for replacing a silent leader at any distance.
+const FAILOVER: Duration = Duration::from_secs(3);
 
 struct World<'a> {
     cluster: Arc<Cluster>,
@@ -101,6 +106,13 @@ pub(super) async fn execute(seed: u64, options: &Options, plan: &[Fault], record
         let _ = client.await;
     }
     world.heal().await;
+    for fault in plan {
+        if let FaultKind::DistanceAlone(distance) = fault.kind
+            && !recorder.has_found()
+        {
+            world.live_apart(distance).await;
+        }
+    }
     world.end().await;
     if plan.last().is_some_and(|fault| fault.kind == FaultKind::Disaster) && !recorder.has_found() {
         let (links, rng) = (cluster.links.clone(), Rng::of(seed, "disaster"));
@@ -362,8 +374,30 @@ impl World<'_> {
                     SimRuntime::sleep(Duration::from_millis(1)).await;
                 }
             }
-            FaultKind::Disaster => {}
+            FaultKind::Distance(distance) => self.cluster.links.set_distance(Some(*distance)),
+            FaultKind::DistanceAlone(_) | FaultKind::Disaster => {}
         }
+    }
+
+    async fn live_apart(&mut self, distance: Distance) {
+        self.live_until(SimInstant::now() + FAILOVER).await;
+        let before = self.cluster.leader();
+        self.cluster.links.set_distance(Some(distance));
+        self.live_until(SimInstant::now() + DISTANCE_ALONE).await;
+        let after = self.cluster.leader();
+        let Some((_, leader)) = after.filter(|_| after == before) else {
+            let what = format!("term and leader were {before:?}, and are {after:?}");
+            return self.recorder.judge("distance causes no election", Err(what));
+        };
+        // Each lost packet would add its retransmission to the election.
+        self.cluster.links.set_distance(Some(Distance { loss_percent: 0, ..distance }));
+        self.live_until(SimInstant::now() + FAILOVER).await;
+        self.kill(leader, true, TIMEOUT).await;
+        self.live_until(SimInstant::now() + FAILOVER).await;
+        let verdict = self.cluster.leader().map(drop).ok_or_else(|| format!("no leader after {FAILOVER:?}"));
+        self.recorder.judge("failover at a distance", verdict);
+        self.repair().await;
+        self.heal().await;
     }
 
     /// Repairs all links and disks, and boots all machines.
@@ -371,6 +405,7 @@ impl World<'_> {
         self.recorder.note(format_args!("all faults are repaired"));
         self.stop_copies().await;
         self.cluster.links.cut([]);
+        self.cluster.links.set_distance(None);
         self.cluster.links.set_quality(LinkQuality::HEALTHY);
         for id in 1..=self.cluster.count {
             self.check_node(id);

@@ -82,17 +82,7 @@ pub(crate) fn replicated_cluster(pools: u8, hosts: u8) -> Result<Lab> {
 
 /// Pools of two hosts, the first ones behind a XAPI.
 pub(crate) fn xapi_cluster(pools: u8, xapi_pools: u8, controllers: u8) -> Result<Lab> {
-    // With the defaults, a follower must answer within 75 ms, while a new leader connects to all hosts and
-    // pools on the same cores.
-    const SLOW_MACHINE: &str = r#"
-        [raft]
-        heartbeat_interval = "400ms"
-        election_timeout_min = "900ms"
-        election_timeout_max = "1800ms"
-    "#;
-    let builder = Lab::builder().pools(pools).xapi_pools(xapi_pools).hosts(2).controllers(controllers);
-    let builder = if controllers > 1 { builder.controller_settings(SLOW_MACHINE) } else { builder };
-    builder.bootstrap()
+    Lab::builder().pools(pools).xapi_pools(xapi_pools).hosts(2).controllers(controllers).bootstrap()
 }
 
 /// Forces a new leader, which has to connect to every host.

@@ -121,6 +121,20 @@ impl ReplicaView {
 }
 
 impl ClusterView {
+    /// Each pair of replicas that answer, once.
+    fn round_trips_text(&self) -> Option<String> {
+        let answering = || self.replicas.iter().filter_map(|it| Some((it.node, it.status.as_ref()?)));
+        let mut found = Vec::new();
+        for (a, left) in answering() {
+            for (b, right) in answering().filter(|(b, _)| a < *b) {
+                let trip =
+                    left.round_trips_ms.get(&b.to_string()).or(right.round_trips_ms.get(&a.to_string()));
+                found.extend(trip.map(|ms| format!("{a}-{b}: {ms} ms")));
+            }
+        }
+        (!found.is_empty()).then(|| format!("round trips: {}\n", found.join(", ")))
+    }
+
     /// Pairs of replicas whose states differ at the same log index, which means a bug or a broken disk.
     pub fn diverged(&self) -> Vec<String> {
         let mut found = Vec::new();
@@ -177,6 +191,7 @@ impl View for ClusterView {
         }
         let rows: Vec<Vec<String>> = self.replicas.iter().map(ReplicaView::cells).collect();
         let mut text = format!("{head}\n{}", table(&REPLICA_COLUMNS, &rows));
+        text.extend(self.round_trips_text());
         for replica in &self.replicas {
             if let Some(error) = &replica.error {
                 text.push_str(&format!("controller {}: {error}\n", replica.node));

@@ -49,8 +49,6 @@ pub trait Controller: Send + Sync {
 pub struct MembershipTask<T: Transport, C> {
     participant: Arc<Participant<T>>,
     controller: C,
-    /// How long a voter may take to answer.
-    failover: Duration,
     /// When a leader was last known.
     led_at: InstantOf<T>,
     /// The last message about each node, so that each message is logged once.
@@ -58,8 +56,8 @@ pub struct MembershipTask<T: Transport, C> {
 }
 
 impl<T: Transport, C: Controller> MembershipTask<T, C> {
-    pub fn new(participant: Arc<Participant<T>>, controller: C, failover: Duration) -> Self {
-        Self { participant, controller, failover, led_at: InstantOf::<T>::now(), logged: BTreeMap::new() }
+    pub fn new(participant: Arc<Participant<T>>, controller: C) -> Self {
+        Self { participant, controller, led_at: InstantOf::<T>::now(), logged: BTreeMap::new() }
     }
 
     /// Takes the next step for each node. Call it every [`PACE`].
@@ -144,7 +142,7 @@ impl<T: Transport, C: Controller> MembershipTask<T, C> {
             None => return Err(format!("controller {node}: it has not answered yet")),
         }
         let leaving: BTreeSet<NodeId> = invitation.replaces.into_iter().collect();
-        VoterSet::ask(&self.participant, self.failover).await.after(Some(node), &leaving)?;
+        VoterSet::ask(&self.participant).await.after(Some(node), &leaving)?;
         if leaving.contains(&self.participant.node()) {
             let taken = self.controller.transfer_leadership().await;
             return taken.map(drop).map_err(|error| {
@@ -159,7 +157,7 @@ impl<T: Transport, C: Controller> MembershipTask<T, C> {
     }
 
     async fn take_out(&self, node: NodeId) -> Result<(), String> {
-        VoterSet::ask(&self.participant, self.failover).await.after(None, &BTreeSet::from([node]))?;
+        VoterSet::ask(&self.participant).await.after(None, &BTreeSet::from([node]))?;
         if node == self.participant.node() {
             let taken = self.controller.transfer_leadership().await;
             return taken.map(drop).map_err(|error| {

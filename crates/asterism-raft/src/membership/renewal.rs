@@ -53,7 +53,7 @@ impl<T: Transport, C: Controller> MembershipTask<T, C> {
         }
         // A message from before its last start may have come late.
         let peer = Peer { node, address: invitation.address.clone() };
-        let found = self.participant.inspect(&peer, self.failover).await;
+        let found = self.participant.inspect(&peer).await;
         let found = found.map_err(|why| format!("controller {node} lost data and does not answer: {why}"))?;
         if found.loss.is_none() && found.refused.is_none() {
             return Ok(());
@@ -70,7 +70,7 @@ impl<T: Transport, C: Controller> MembershipTask<T, C> {
             return self.participant.remove_member(node, STEP).await.map_err(|error| error.to_string());
         }
         let peer = Peer { node, address: invitation.address.clone() };
-        let found = self.participant.inspect(&peer, self.failover).await;
+        let found = self.participant.inspect(&peer).await;
         let found = found.map_err(|why| {
             format!("controller {node} must restart with an empty data directory, but does not answer: {why}")
         })?;
@@ -87,7 +87,7 @@ impl<T: Transport, C: Controller> MembershipTask<T, C> {
     }
 
     async fn check_without(&self, node: NodeId) -> Result<(), String> {
-        VoterSet::ask(&self.participant, self.failover).await.after(None, &[node].into()).map(drop)
+        VoterSet::ask(&self.participant).await.after(None, &[node].into()).map(drop)
     }
 }
 

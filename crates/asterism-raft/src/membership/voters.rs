@@ -1,7 +1,7 @@
 //! A change of the members waits for ever if no majority of the new voters answers. This module checks that
 //! beforehand.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::collections::BTreeSet;
 
 use asterism_model::NodeId;
 use futures::future::join_all;
@@ -17,7 +17,8 @@ pub struct VoterSet {
 
 impl VoterSet {
     /// Asks the voters now, since an earlier answer may predate a node's failure.
-    pub async fn ask(participant: &Participant<impl Transport>, deadline: Duration) -> Self {
+    pub async fn ask(participant: &Participant<impl Transport>) -> Self {
+        let deadline = participant.timeouts().failover();
         let mut members = participant.status().members;
         members.retain(|member| member.voter);
         let voters = members.iter().map(|member| member.peer.node).collect();

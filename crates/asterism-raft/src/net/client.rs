@@ -19,6 +19,7 @@ use super::{CallError, CallErrorKind, Class, Links, Method, SnapshotHead, mergin
 use crate::{
     Peer,
     machine::SnapshotData,
+    timing::ANSWER,
     types::{Address, LogId, Snapshot, TokioTypes, Vote},
 };
 
@@ -28,9 +29,6 @@ type Answers<'a> = BoxStream<'a, Result<AppendResult<TokioTypes>, RPCError<Tokio
 #[derive(Clone)]
 pub struct Network {
     pub links: Arc<Links>,
-    /// The deadline of messages with entries. The peer syncs its disk before it answers, which may take
-    /// longer than the heartbeat interval that openraft allows.
-    pub append_deadline: Duration,
 }
 
 /// Talks to one peer for openraft.
@@ -68,8 +66,9 @@ impl PeerClient {
         &self,
         method: Method,
         body: &Q,
-        deadline: Duration,
+        option: &RPCOption,
     ) -> Result<A, RPCError<TokioTypes>> {
+        let deadline = option.soft_ttl().max(ANSWER);
         let answer = self.network.links.call(&self.peer, Class::Control, method, body, deadline).await;
         answer.map_err(|error| self.rpc_error(&error, RPCTypes::Vote, deadline))
     }
@@ -109,7 +108,7 @@ impl RaftNetworkV2<TokioTypes> for PeerClient {
         rpc: AppendEntriesRequest<TokioTypes>,
         option: RPCOption,
     ) -> Result<AppendResult<TokioTypes>, RPCError<TokioTypes>> {
-        let deadline = if rpc.entries.is_empty() { option.soft_ttl() } else { self.network.append_deadline };
+        let deadline = option.soft_ttl().max(ANSWER);
         let answer = self.network.links.call(&self.peer, self.class, Method::Append, &rpc, deadline).await;
         let answer = answer.map_err(|error| self.rpc_error(&error, RPCTypes::AppendEntries, deadline))?;
         self.network.links.local_node.appended(self.peer.node, &rpc, answer).map_err(unreachable)
@@ -123,7 +122,8 @@ impl RaftNetworkV2<TokioTypes> for PeerClient {
     where
         S: Stream<Item = AppendEntriesRequest<TokioTypes>> + OptionalSend + Unpin + 'static,
     {
-        stream_append_sequential(self, merged(messages), option)
+        let (local_node, node) = (self.network.links.local_node.clone(), self.peer.node);
+        stream_append_sequential(self, merged(messages, move || local_node.timeouts.round_trip(node)), option)
     }
 
     async fn vote(
@@ -131,8 +131,7 @@ impl RaftNetworkV2<TokioTypes> for PeerClient {
         rpc: VoteRequest<TokioTypes>,
         option: RPCOption,
     ) -> Result<VoteResponse<TokioTypes>, RPCError<TokioTypes>> {
-        let answer: VoteResponse<TokioTypes> =
-            self.ask(Method::Vote, &Ballot::from(&rpc), option.soft_ttl()).await?;
+        let answer: VoteResponse<TokioTypes> = self.ask(Method::Vote, &Ballot::from(&rpc), &option).await?;
         if answer.vote_granted {
             self.acknowledged(&rpc.vote, None)?;
         }
@@ -145,7 +144,7 @@ impl RaftNetworkV2<TokioTypes> for PeerClient {
         rpc: VoteRequest<TokioTypes>,
         option: RPCOption,
     ) -> Result<VoteResponse<TokioTypes>, RPCError<TokioTypes>> {
-        self.ask(Method::PreVote, &rpc, option.soft_ttl()).await
+        self.ask(Method::PreVote, &rpc, &option).await
     }
 
     async fn full_snapshot(
@@ -177,6 +176,6 @@ impl RaftNetworkV2<TokioTypes> for PeerClient {
         rpc: TransferLeaderRequest<TokioTypes>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TokioTypes>, RPCError<TokioTypes>> {
-        self.ask(Method::TransferLeader, &rpc, option.soft_ttl()).await
+        self.ask(Method::TransferLeader, &rpc, &option).await
     }
 }

@@ -19,9 +19,9 @@ use crate::ConnectError;
 const CONNECT: Duration = Duration::from_secs(2);
 
 /// An idle connection is probed, and closed if there is no answer: by HTTP/2, or by TCP before HTTP/2 has
-/// started.
+/// started. The timeout covers two retransmissions around the earth.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
-const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(2);
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_millis(2500);
 const TCP_PROBES: u32 = 3;
 
 /// How replicas reach one another, and how a peer proves who it is.

@@ -11,6 +11,7 @@ use std::{
 use asterism_model::{NodeId, chain};
 use futures::{Stream, stream};
 use serde::{Serialize, de::DeserializeOwned};
+use tokio::net::TcpStream;
 use tonic::{Code, Request, Response, Status, transport::Channel};
 
 use super::{
@@ -244,6 +245,16 @@ impl Transport for Links {
         let answer = within(deadline, send(client, Method::Describe, envelope, deadline)).await?.into_inner();
         let (description, sender) = self.local_node.open_from_refused(&answer, peer.node).map_err(refused)?;
         Ok((sender, description))
+    }
+
+    async fn ping(&self, peer: &Peer, deadline: Duration) -> bool {
+        let Ok(envelope) = self.local_node.write(peer.node, &Question::PROBE) else { return false };
+        let Ok(client) = self.client(peer, Class::Log) else { return false };
+        within(deadline, send(client, Method::Describe, envelope, deadline)).await.is_ok()
+    }
+
+    async fn reach_machine(&self, peer: &Peer) {
+        drop(TcpStream::connect(self.address(peer).into_owned()).await);
     }
 
     async fn renew(&self, peer: &Peer, loss: Option<&str>, deadline: Duration) -> Result<(), CallError> {

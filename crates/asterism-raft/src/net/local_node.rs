@@ -16,7 +16,7 @@ use super::{
     majority::Majority,
 };
 use crate::{
-    Timing,
+    Timeouts, Timing,
     data_dir::Identity,
     history::{History, Loss, Position},
     log::LogStore,
@@ -36,9 +36,10 @@ pub struct LocalNode {
     /// The history of this node's data directory.
     pub history: DirectoryHistory,
     pub gate: Gate,
+    pub(crate) timeouts: Timeouts,
     pub(super) majority: Majority,
     pub(crate) machine: StateMachine,
-    pub(super) log: LogStore,
+    pub(crate) log: LogStore,
 }
 
 /// The sender of an envelope, with its data directory.
@@ -159,7 +160,8 @@ impl LocalNode {
     ) -> io::Result<Self> {
         let history = History::begin(log, machine.last_in_snapshot()).await?;
         Ok(Self {
-            majority: Majority::new(identity.node, clock.clone(), timing, machine.clone()),
+            majority: Majority::new(identity.node, clock.clone(), machine.clone()),
+            timeouts: Timeouts::new(timing, clock.clone()),
             machine: machine.clone(),
             log: log.clone(),
             identity,
@@ -177,7 +179,7 @@ impl LocalNode {
 
     /// The leader of the working majority to which this node belongs, if any.
     pub fn leader(&self) -> Option<NodeId> {
-        self.majority.leader().filter(|_| self.gate.state() == Clearance::Granted)
+        self.majority.leader(self.timeouts.lease()).filter(|_| self.gate.state() == Clearance::Granted)
     }
 
     pub fn write<T: Serialize>(&self, to: NodeId, body: &T) -> Result<Envelope, Misdirected> {

@@ -11,18 +11,17 @@ use std::{
 use asterism_model::NodeId;
 
 use super::Clock;
-use crate::{Timing, machine::StateMachine};
+use crate::machine::StateMachine;
 
 /// How long a message counts. Longer than a lease and two elections, so that a change of leaders is no
 /// interruption.
-fn recent(timing: Timing) -> Duration {
-    timing.election_max.saturating_mul(3).max(Duration::from_secs(3))
+fn recent(lease: Duration) -> Duration {
+    lease.saturating_mul(3).max(Duration::from_secs(3))
 }
 
 pub struct Majority {
     node: NodeId,
     clock: Clock,
-    recent: Duration,
     machine: StateMachine,
     contacts: Mutex<Contacts>,
 }
@@ -34,8 +33,8 @@ struct Contacts {
 }
 
 impl Majority {
-    pub fn new(node: NodeId, clock: Clock, timing: Timing, machine: StateMachine) -> Self {
-        Self { node, clock, recent: recent(timing), machine, contacts: Mutex::default() }
+    pub fn new(node: NodeId, clock: Clock, machine: StateMachine) -> Self {
+        Self { node, clock, machine, contacts: Mutex::default() }
     }
 
     /// This node has accepted a message from a leader whose log contains all entries that were applied here.
@@ -51,9 +50,9 @@ impl Majority {
     }
 
     /// The leader that this node follows, or this node if a majority follows it.
-    pub fn leader(&self) -> Option<NodeId> {
+    pub fn leader(&self, lease: Duration) -> Option<NodeId> {
         let (contacts, now) = (self.lock(), (self.clock)());
-        let is_recent = |at: &Duration| now.saturating_sub(*at) < self.recent;
+        let is_recent = |at: &Duration| now.saturating_sub(*at) < recent(lease);
         if let Some((leader, _)) = contacts.followed.filter(|(_, at)| is_recent(at)) {
             return Some(leader);
         }

@@ -14,18 +14,24 @@ use crate::types::TokioTypes;
 
 /// How much later a follower applies the last entries. Only reads at a follower wait for this.
 const MAX_DELAY: Duration = Duration::from_millis(5);
+/// From this round trip on, entries would wait too long for the answer. Heartbeats carry the commit index.
+const DISTANT: Duration = Duration::from_millis(20);
+const DISTANT_DELAY: Duration = Duration::from_secs(10);
 
 type Message = AppendEntriesRequest<TokioTypes>;
 
 /// Drops the messages that a later message supersedes.
-pub fn merged<S>(messages: S) -> impl Stream<Item = Message> + Send + Unpin + 'static
+pub fn merged<S>(
+    messages: S,
+    round_trip: impl Fn() -> Duration + Send + 'static,
+) -> impl Stream<Item = Message> + Send + Unpin + 'static
 where
     S: Stream<Item = Message> + Send + Unpin + 'static,
 {
-    Box::pin(stream::unfold(Some(messages), |messages| async {
-        let mut messages = messages?;
+    Box::pin(stream::unfold(Some((messages, round_trip)), |state| async {
+        let (mut messages, round_trip) = state?;
         let mut message = messages.next().await?;
-        let until = Instant::now() + MAX_DELAY;
+        let until = Instant::now() + if round_trip() < DISTANT { MAX_DELAY } else { DISTANT_DELAY };
         while message.entries.is_empty() {
             match timeout_at(until, messages.next()).await {
                 Ok(Some(next)) => message = next,
@@ -33,7 +39,7 @@ where
                 Err(_) => break,
             }
         }
-        Some((message, Some(messages)))
+        Some((message, Some((messages, round_trip))))
     }))
 }
 
@@ -53,19 +59,25 @@ mod tests {
         }
     }
 
-    async fn sent(messages: impl Stream<Item = Message> + Send + 'static) -> Vec<(u64, usize)> {
-        let merged = merged(Box::pin(messages));
+    async fn sent(
+        round_trip: Duration,
+        messages: impl Stream<Item = Message> + Send + 'static,
+    ) -> Vec<(u64, usize)> {
+        let merged = merged(Box::pin(messages), move || round_trip);
         merged.map(|it| (it.leader_commit.unwrap().index, it.entries.len())).collect().await
     }
 
     #[tokio::test(start_paused = true)]
     async fn the_commit_index_is_sent_with_the_next_entries_or_alone_after_a_delay() {
         let together = stream::iter([message(1, &[]), message(2, &[]), message(2, &[3]), message(3, &[])]);
-        assert_eq!(sent(together).await, [(2, 1), (3, 0)]);
-        let slow = stream::iter([message(1, &[]), message(1, &[2])]).then(|message| async {
-            tokio::time::sleep(2 * MAX_DELAY).await;
-            message
-        });
-        assert_eq!(sent(slow).await, [(1, 0), (1, 1)]);
+        assert_eq!(sent(Duration::ZERO, together).await, [(2, 1), (3, 0)]);
+        let slow = || {
+            stream::iter([message(1, &[]), message(1, &[2])]).then(|message| async {
+                tokio::time::sleep(2 * MAX_DELAY).await;
+                message
+            })
+        };
+        assert_eq!(sent(DISTANT, slow()).await, [(1, 1)]);
+        assert_eq!(sent(Duration::ZERO, slow()).await, [(1, 0), (1, 1)]);
     }
 }

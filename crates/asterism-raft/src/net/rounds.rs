@@ -9,8 +9,8 @@ use futures::{
 };
 use openraft::errors::Fatal;
 
-use super::{ReadIndex, service::read_index};
-use crate::{replica::Raft, types::TokioTypes};
+use super::{Links, ReadIndex, service::read_index};
+use crate::{Participant, types::TokioTypes};
 
 type Answer = Result<ReadIndex, Fatal<TokioTypes>>;
 type Round = Shared<BoxFuture<'static, Answer>>;
@@ -18,7 +18,7 @@ type Round = Shared<BoxFuture<'static, Answer>>;
 /// A handle; clones share their rounds.
 #[derive(Clone)]
 pub struct ReadRounds {
-    raft: Raft,
+    participant: Arc<Participant<Links>>,
     /// The round that has not begun.
     next: Arc<Mutex<Option<Round>>>,
     /// Held by the running round.
@@ -26,8 +26,8 @@ pub struct ReadRounds {
 }
 
 impl ReadRounds {
-    pub fn new(raft: Raft) -> Self {
-        Self { raft, next: Arc::default(), round_lock: Arc::default() }
+    pub fn new(participant: Arc<Participant<Links>>) -> Self {
+        Self { participant, next: Arc::default(), round_lock: Arc::default() }
     }
 
     /// The index that a linearizable read has to have applied, if this node leads and a majority confirms it.
@@ -41,7 +41,7 @@ impl ReadRounds {
     }
 
     fn round(&self) -> Round {
-        let (raft, round_lock) = (self.raft.clone(), self.round_lock.clone());
+        let (participant, round_lock) = (self.participant.clone(), self.round_lock.clone());
         // The round is stored in `next` until it starts; a strong reference would form a cycle.
         let next = Arc::downgrade(&self.next);
         let round = async move {
@@ -50,7 +50,7 @@ impl ReadRounds {
             if let Some(next) = next.upgrade() {
                 lock(&next).take();
             }
-            read_index(&raft).await
+            read_index(&participant).await
         };
         round.boxed().shared()
     }

@@ -6,7 +6,7 @@ use std::{fmt::Display, sync::Arc};
 use asterism_model::{NetworkState, NodeId, chain};
 use bytes::{Bytes, BytesMut};
 use openraft::{
-    ReadPolicy,
+    LinearizerOption, ReadPolicy,
     errors::{Fatal, ForwardReason, LinearizableReadError, RaftError},
 };
 use serde::{Serialize, de::DeserializeOwned};
@@ -192,8 +192,13 @@ impl raft_server::Raft for PeerService {
 }
 
 /// One question to the majority; see [`ReadRounds`].
-pub(super) async fn read_index(raft: &Raft) -> Result<ReadIndex, Fatal<TokioTypes>> {
-    match raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
+pub(super) async fn read_index(participant: &Participant<Links>) -> Result<ReadIndex, Fatal<TokioTypes>> {
+    if participant.is_cut_off() {
+        return Ok(ReadIndex::NoQuorum);
+    }
+    let option =
+        LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(participant.timeouts().lease());
+    match participant.raft.get_read_linearizer(option).await {
         Ok(linearizer) => Ok(ReadIndex::Applied(*linearizer.read_log_id().log_id())),
         Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward))) => match forward.reason {
             ForwardReason::LeaseExpired => Ok(ReadIndex::NoQuorum),

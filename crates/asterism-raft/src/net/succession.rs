@@ -4,7 +4,12 @@
 //! refuses connections, the process has ended: the machine answers, but nothing listens there. When a
 //! majority of the voters finds this, one of them stands for election at once (docs/adr/0031).
 
-use std::{cmp::Reverse, io::ErrorKind, sync::Arc, time::Duration};
+use std::{
+    cmp::Reverse,
+    io::ErrorKind,
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
 
 use asterism_model::NodeId;
 use futures::future::join_all;
@@ -12,7 +17,7 @@ use openraft::{errors::Fatal, raft::TransferLeaderRequest};
 use serde::{Deserialize, Serialize};
 use tokio::{
     net::TcpStream,
-    time::{sleep, timeout},
+    time::{Instant, sleep, timeout},
 };
 
 use super::Links;
@@ -25,7 +30,7 @@ use crate::{
     types::{LogId, TokioTypes, Vote},
 };
 
-/// How long a connection, or another voter's consent, may take: beyond that the election timeout is as quick.
+/// How long a connection, or another voter's consent, may take on a LAN. Later, an election is as quick.
 const ANSWER: Duration = Duration::from_millis(100);
 
 type Metrics = openraft::RaftMetrics<TokioTypes>;
@@ -43,19 +48,22 @@ pub struct Candidacy {
 #[derive(Clone)]
 pub struct Succession {
     participant: Arc<Participant<Links>>,
-    heartbeat: Duration,
+    /// When a leader's address last refused a connection.
+    refused: Arc<Mutex<Option<(NodeId, Instant)>>>,
 }
 
 impl Succession {
-    pub fn new(participant: Arc<Participant<Links>>, heartbeat: Duration) -> Self {
-        Self { participant, heartbeat }
+    pub fn new(participant: Arc<Participant<Links>>) -> Self {
+        Self { participant, refused: Arc::default() }
     }
 
     /// Monitors the leader as long as openraft runs.
     pub async fn watch(self) {
-        // Heartbeats come a little late now and then.
-        let silence_limit = self.heartbeat * 3 / 2;
+        let timeouts = self.participant.timeouts();
         loop {
+            // Each heartbeat waits for the answer to the previous one, and is a little late now and then.
+            let silence_limit =
+                timeouts.timing.heartbeat.max(timeouts.farthest()) + timeouts.timing.heartbeat / 2;
             let metrics = metrics(&self.participant.raft);
             if metrics.running_state.is_err() {
                 return;
@@ -66,7 +74,7 @@ impl Succession {
                     if self.follow(&metrics).await.is_err() {
                         return;
                     }
-                    self.heartbeat
+                    timeouts.timing.heartbeat
                 }
                 Some(silence) => silence_limit - silence,
                 None => silence_limit,
@@ -93,10 +101,13 @@ impl Succession {
         let others = others.filter_map(|voter| {
             Some(Peer { node: NodeId(*voter), address: membership.get_node(voter)?.0.clone() })
         });
-        let asked = others.map(|peer| {
-            let candidacy = &candidacy;
-            async move { self.participant.transport.ask_for_consent(&peer, candidacy, 2 * ANSWER).await }
-        });
+        let asked =
+            others.map(|peer| {
+                let candidacy = &candidacy;
+                async move {
+                    self.participant.transport.ask_for_consent(&peer, candidacy, 2 * self.deadline()).await
+                }
+            });
         let consents = join_all(asked).await.into_iter().filter(|consents| *consents).count();
         if consents < voters.len() / 2 {
             return Ok(());
@@ -116,7 +127,9 @@ impl Succession {
         };
         let (own, last) = (self.participant.node(), self.participant.local_node.log.bounds().last);
         let would_win = self.participant.may_lead() && (last, Reverse(own)) > (candidacy.last, Reverse(from));
-        let is_silent = self.silence_of(&leader).is_some_and(|silence| silence > self.heartbeat);
+        let is_silent = self
+            .silence_of(&leader)
+            .is_some_and(|silence| silence > self.participant.timeouts().timing.heartbeat);
         last <= candidacy.last && !would_win && is_silent && self.has_ended(&leader).await
     }
 
@@ -132,8 +145,20 @@ impl Succession {
 
     /// Whether the machine answers, but refuses the connection.
     async fn has_ended(&self, leader: &Peer) -> bool {
+        let refused = || self.refused.lock().unwrap_or_else(PoisonError::into_inner);
+        // The last result saves a round trip, if it is younger than one.
+        let round_trip = self.participant.timeouts().round_trip(leader.node);
+        if refused().is_some_and(|(node, at)| node == leader.node && at.elapsed() < round_trip) {
+            return true;
+        }
         let address = self.participant.transport.address(leader).into_owned();
-        let connected = timeout(ANSWER, TcpStream::connect(address)).await;
-        matches!(connected, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused)
+        let connected = timeout(self.deadline(), TcpStream::connect(address)).await;
+        let has_ended = matches!(connected, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused);
+        *refused() = has_ended.then(|| (leader.node, Instant::now()));
+        has_ended
+    }
+
+    fn deadline(&self) -> Duration {
+        ANSWER + self.participant.timeouts().farthest() * 3 / 2
     }
 }

@@ -21,7 +21,7 @@ use crate::{
 
 /// How long the process at a node's address may take to show that it still runs.
 const PROBE: Duration = Duration::from_secs(2);
-/// How long a question waits for that. A starting replica needs its answer within an election timeout.
+/// How long a question waits for that on a LAN. A starting replica needs its answer within a lease.
 const PROBE_BEFORE_ANSWER: Duration = Duration::from_millis(200);
 
 impl<T: Transport> Participant<T> {
@@ -72,7 +72,7 @@ impl<T: Transport> Participant<T> {
         message: VoteRequest<TypesOf<T>>,
     ) -> Result<VoteResponse<TypesOf<T>>, Misdirected> {
         self.local_node.require_entries(message.last_log_id.as_ref())?;
-        self.raft.pre_vote(message).await.map_err(stopped)
+        self.decide_pre_vote(message).await.map_err(stopped)
     }
 
     /// `state` is the content of the snapshot.
@@ -105,7 +105,8 @@ impl<T: Transport> Participant<T> {
             if self.local_node.known_peers.is_new_start(&sender) {
                 // A refused copy must not displace the original while that restarts.
                 let meeting = self.meet_newcomer(sender.clone(), envelope, !question.is_refused);
-                T::Runtime::timeout(PROBE_BEFORE_ANSWER, meeting).await.unwrap_or(Ok(()))?;
+                let wait = PROBE_BEFORE_ANSWER + self.timeouts().round_trip(sender.node) * 2;
+                T::Runtime::timeout(wait, meeting).await.unwrap_or(Ok(()))?;
             } else {
                 self.meet(&sender, &envelope.address, false).await?;
             }

@@ -2,10 +2,11 @@
 //!
 //! A [`Participant`] therefore contains that protocol, and is generic over its [`Transport`] and runtime. A
 //! [`Replica`](crate::Replica) and the protocol simulation run the same one. `answers` serves the peers,
-//! `questions` asks them, and `changes` changes the members.
+//! `questions` asks them, `elections` times elections, and `changes` changes the members.
 
 mod answers;
 pub(crate) mod changes;
+mod elections;
 mod questions;
 pub(crate) mod status;
 
@@ -27,6 +28,7 @@ use crate::{
     failure::Failure,
     machine::StateMachine,
     net::{Clearance, Description, LocalNode, Sender, peer_problems::PeerProblems},
+    timing::{ElectionTimer, Timeouts},
     types::Types,
 };
 
@@ -53,6 +55,12 @@ pub trait Transport: Send + Sync + 'static {
         deadline: Duration,
     ) -> impl Future<Output = Result<(Sender, Description), Self::Error>> + Send;
 
+    /// Whether a node answers on the connection for entries. This keeps it open for a new leader.
+    fn ping(&self, peer: &Peer, deadline: Duration) -> impl Future<Output = bool> + Send;
+
+    /// Resolves after one round trip to a node's machine, whether its process answers or not.
+    fn reach_machine(&self, peer: &Peer) -> impl Future<Output = ()> + Send;
+
     /// Instructs a node that lost data to set its data directory aside. `loss` is why this node refuses the
     /// directory, if it does: the peers that the node asked at its start may not have known.
     fn renew(
@@ -72,6 +80,7 @@ pub struct Participant<T: Transport> {
     /// Set on shutdown, so that the stop isn't mistaken for a failure.
     pub(crate) closing: Arc<AtomicBool>,
     is_election_allowed: AtomicBool,
+    timer: std::sync::Mutex<ElectionTimer<InstantOf<T>>>,
     refusals: PeerProblems,
     renewal: watch::Sender<bool>,
     /// Held during a membership change, since openraft leaves a change incomplete if two run at once.
@@ -89,6 +98,7 @@ impl<T: Transport> Participant<T> {
             failure,
             closing: Arc::default(),
             is_election_allowed: AtomicBool::new(false),
+            timer: ElectionTimer::new().into(),
             refusals: PeerProblems::default(),
             renewal: watch::Sender::new(false),
             changing_members: Mutex::default(),
@@ -97,6 +107,10 @@ impl<T: Transport> Participant<T> {
 
     pub fn node(&self) -> NodeId {
         self.local_node.node()
+    }
+
+    pub fn timeouts(&self) -> &Timeouts {
+        &self.local_node.timeouts
     }
 
     /// Becomes true when the cluster tells this node to restart with an empty data directory.

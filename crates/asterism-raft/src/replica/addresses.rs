@@ -15,8 +15,8 @@ use crate::{net::Links, participant::Participant, types::TokioTypes};
 
 /// How often silent peers are looked for.
 const PACE: Duration = Duration::from_secs(1);
-/// How long one may take to answer at one address, connection and TLS included.
-const ANSWER: Duration = Duration::from_secs(1);
+/// How long one may take to answer at one address, connection and TLS included, at any distance.
+const ANSWER: Duration = Duration::from_millis(1500);
 
 /// Looks for peers as long as the replica runs.
 pub async fn search(participant: Arc<Participant<Links>>) {

@@ -31,7 +31,7 @@ use tokio::{
 
 pub use crate::participant::status::metrics;
 use crate::{
-    FatalError, Remedy, ReplicaConfig, StartError,
+    FatalError, Remedy, ReplicaConfig, StartError, Timeouts,
     blocking::Blocking,
     data_dir::DataDir,
     failure::Failure,
@@ -65,10 +65,6 @@ pub const WINDOW_BYTES: u32 = 256 << 10;
 /// is bounded.
 const MAX_PROPOSALS: usize = 1024;
 
-/// How long a peer may take to append entries once it has them, a sync of a busy disk included. A connection
-/// that is dead is given up by its keepalive, so this need not be short.
-const APPEND_DEADLINE: Duration = Duration::from_secs(1);
-
 /// How long a shutdown may take: openraft stops at once, and a sync takes milliseconds.
 const SHUTDOWN: Duration = Duration::from_secs(5);
 
@@ -92,11 +88,7 @@ struct Inner {
     depositions: Arc<Depositions>,
     proposals: Semaphore,
     batches: Batches,
-    watcher: JoinHandle<()>,
-    /// Looks for peers that moved.
-    peer_search: JoinHandle<()>,
-    /// Monitors the leader.
-    follower: JoinHandle<()>,
+    tasks: Vec<JoinHandle<()>>,
 }
 
 impl Replica {
@@ -125,19 +117,25 @@ impl Replica {
         let local_node = local_node.map_err(unreadable)?;
         let local_node = Arc::new(local_node);
         let links = Arc::new(Links::new(local_node.clone(), peers));
-        let network = Network { links: links.clone(), append_deadline: APPEND_DEADLINE };
+        let network = Network { links: links.clone() };
         let raft = Raft::new(config.node.0, raft_config, network, log.clone(), machine.clone());
         let raft = raft.await.map_err(|error| start_failed(&failure, &error))?;
         let participant = Participant::new(raft.clone(), local_node, links.clone(), failure.clone());
-        let reads = ReadRounds::new(raft.clone());
-        let succession = Succession::new(participant.clone(), config.timing.heartbeat);
+        let reads = ReadRounds::new(participant.clone());
+        let succession = Succession::new(participant.clone());
         let service = PeerService::new(participant.clone(), reads.clone(), succession.clone());
         let batches = Batches::start(raft.clone(), &failure, MAX_PROPOSALS);
-        let peer_search = failure.spawn(addresses::search(participant.clone()));
         let depositions = Arc::<Depositions>::default();
         let (leadership, watcher) =
             watch::spawn(&raft, failure.clone(), participant.closing.clone(), depositions.clone());
         tracing::info!(node = %config.node, cluster = %config.cluster, dir = %config.data_dir.display(), "replica started");
+        let tasks = vec![
+            watcher,
+            failure.spawn(addresses::search(participant.clone())),
+            failure.spawn(succession.watch()),
+            failure.spawn(participant.clone().time_elections()),
+            failure.spawn(participant.clone().measure_round_trips()),
+        ];
         let inner = Inner {
             config,
             raft,
@@ -152,12 +150,10 @@ impl Replica {
             depositions,
             proposals: Semaphore::new(MAX_PROPOSALS),
             batches,
-            watcher,
-            peer_search,
-            follower: failure.spawn(succession.watch()),
+            tasks,
         };
         let replica = Self { inner: Arc::new(inner) };
-        replica.participant().ask_for_clearance(replica.inner.config.timing.election_max).await;
+        replica.participant().ask_for_clearance().await;
         Ok(replica)
     }
 
@@ -174,6 +170,11 @@ impl Replica {
     /// Changes the members, and asks them about themselves.
     pub fn participant(&self) -> &Arc<Participant<Links>> {
         &self.inner.participant
+    }
+
+    /// The measured round trips, and the timeouts that follow from them.
+    pub fn timeouts(&self) -> &Timeouts {
+        self.participant().timeouts()
     }
 
     pub fn status(&self) -> Status {
@@ -259,9 +260,7 @@ impl Inner {
 
 impl Drop for Inner {
     fn drop(&mut self) {
-        self.watcher.abort();
-        self.peer_search.abort();
-        self.follower.abort();
+        self.tasks.iter().for_each(JoinHandle::abort);
     }
 }
 

@@ -71,6 +71,9 @@ impl Replica {
             return Err(ProposeError::TooLarge { size, max });
         }
         self.check_open(&proposal.command().operation)?;
+        if self.participant().is_cut_off() {
+            return Err(ProposeError::NoQuorum);
+        }
         let permit = timeout(deadline, self.inner.proposals.acquire()).await;
         let Ok(Ok(_permit)) = permit else { return Err(ProposeError::Busy) };
         let left = rest(start, deadline);

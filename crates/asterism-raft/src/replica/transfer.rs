@@ -74,7 +74,7 @@ impl Replica {
     /// Whether the peer takes part and answers a new heartbeat. Its last answer may predate its failure or
     /// its restart.
     async fn follows(&self, peer: &Peer) -> bool {
-        let deadline = self.inner.config.timing.election_min;
+        let deadline = self.inner.config.timing.election_min + self.timeouts().margin();
         if !self.participant().takes_part(peer, deadline).await {
             return false;
         }
@@ -109,7 +109,7 @@ impl Replica {
             let (problem, expected) = ("it is drained".to_owned(), "a voter that is not drained".to_owned());
             return Err(TransferError::Target { node, problem, expected });
         }
-        let alive = self.inner.config.timing.election_min;
+        let alive = self.inner.config.timing.election_min + self.timeouts().margin();
         let answers = |member: &&MemberStatus| member.last_heard.is_some_and(|age| age < alive);
         let wanted = |member: &&MemberStatus| to.is_none_or(|node| node == member.peer.node);
         let may_lead = |member: &&MemberStatus| !drained.contains(&member.peer.node);

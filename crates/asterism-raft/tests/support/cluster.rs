@@ -11,8 +11,8 @@ use std::{
 
 use asterism_model::{ClusterId, Name, NodeId, Operation, Reply, Timestamp, stored};
 use asterism_raft::{
-    ConnectError, PeerConnector, ProposeError, Proposed, Replica, ReplicaConfig, StartError, Timing,
-    TlsPeers, WINDOW_BYTES,
+    ConnectError, PeerConnector, ProposeError, Proposed, Replica, ReplicaConfig, StartError, TlsPeers,
+    WINDOW_BYTES,
 };
 use asterism_rig::ports;
 use tempfile::TempDir;
@@ -33,15 +33,8 @@ use super::{
 
 pub const DEADLINE: Duration = Duration::from_secs(10);
 
-/// Tests expect a leader to stay. With the default timeouts, a busy disk or CPU would depose it.
-const TIMING: Timing = Timing {
-    heartbeat: Duration::from_millis(100),
-    election_min: Duration::from_millis(750),
-    election_max: Duration::from_millis(1500),
-};
-
 /// After this time without a leader, a node has certainly stood for election.
-pub const UNTIL_ELECTION: Duration = TIMING.election_max.saturating_mul(3);
+pub const UNTIL_ELECTION: Duration = Duration::from_millis(4500);
 
 pub struct Cluster {
     pub pki: Pki,
@@ -62,7 +55,6 @@ type Aliases = Arc<Mutex<BTreeMap<u64, u64>>>;
 pub struct Settings {
     pub cluster: String,
     pub snapshot_every: u64,
-    pub timing: Timing,
     /// A node doesn't look at its own certificate at the start.
     pub lies: bool,
 }
@@ -101,7 +93,7 @@ impl PeerConnector for Wired {
 
 impl Default for Settings {
     fn default() -> Self {
-        Self { cluster: "test".to_owned(), snapshot_every: 5000, timing: TIMING, lies: false }
+        Self { cluster: "test".to_owned(), snapshot_every: 5000, lies: false }
     }
 }
 
@@ -168,7 +160,6 @@ impl Cluster {
         let address = self.addresses[&node].to_string();
         let mut config = ReplicaConfig::new(NodeId(node), cluster, self.data_dir(node), address);
         config.snapshot_every = self.settings.snapshot_every;
-        config.timing = self.settings.timing;
         config
     }
 

@@ -158,11 +158,11 @@ impl Members {
 
     /// Whether a member is silent, and its node answers at another address with an empty data directory.
     async fn was_rebuilt(&self, known: &MemberStatus, address: &str) -> bool {
-        let Consensus { replica, failover, .. } = &self.consensus;
+        let replica = &self.consensus.replica;
         let new = Peer { node: known.peer.node, address: address.to_owned() };
         !HostPort::are_same(&known.peer.address, address)
-            && replica.participant().inspect(&known.peer, *failover).await.is_err()
-            && replica.participant().inspect(&new, *failover).await.is_ok_and(|found| found.is_empty)
+            && replica.participant().inspect(&known.peer).await.is_err()
+            && replica.participant().inspect(&new).await.is_ok_and(|found| found.is_empty)
     }
 
     /// Whether the request is already fulfilled, as for a retry.
@@ -350,7 +350,7 @@ impl Members {
 
     /// Whether the others keep a quorum without it.
     async fn check_departure(&self, node: NodeId, force: bool) -> Result<Vec<String>, ApiError> {
-        let voter_set = VoterSet::ask(self.consensus.replica.participant(), self.consensus.failover).await;
+        let voter_set = VoterSet::ask(self.consensus.replica.participant()).await;
         match voter_set.after(None, &BTreeSet::from([node])) {
             Ok(after) => Ok(even(after.voters.len()).into_iter().collect()),
             Err(problem) if force => Ok(vec![problem]),

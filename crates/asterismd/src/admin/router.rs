@@ -172,7 +172,7 @@ impl Router {
             let is_another =
                 |now: &Leadership| now.leader.as_ref().is_some_and(|now| now.node != leader.node);
             let next = leadership.wait_for(is_another).await.ok().and_then(|now| now.leader.clone());
-            tokio::time::sleep(GRACE_PERIOD).await;
+            tokio::time::sleep(GRACE_PERIOD + self.replica.timeouts().round_trip(leader.node)).await;
             next
         };
         tokio::select! {

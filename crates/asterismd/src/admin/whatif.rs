@@ -123,7 +123,8 @@ impl Forecaster {
             voters: live::count(voters),
             voters_left: live::count(left),
             has_quorum,
-            leader_within_ms: (is_leader_killed && has_quorum).then(|| millis(self.consensus.failover)),
+            leader_within_ms: (is_leader_killed && has_quorum)
+                .then(|| millis(self.consensus.replica.timeouts().failover())),
         }
     }
 }

@@ -53,6 +53,7 @@ impl Metrics {
 
         machine::fill(&mut sheet, &self.vitals, &self.clock);
         raft::fill(&mut sheet, &status, &view, self.replica.meters());
+        raft::timeouts(&mut sheet, self.replica.timeouts());
         raft::agreement(&mut sheet, &self.compared.borrow());
         work::fill(&mut sheet, leading, &self.counters);
         hosts::fill(&mut sheet, &targets, leading, &self.counters);
@@ -79,7 +80,7 @@ impl Metrics {
         };
         let is_alone = status.role == Role::Leader
             && status.members.iter().filter(|member| member.voter).count() > 1
-            && status.last_quorum_ack.is_none_or(|age| age > self.failover);
+            && status.last_quorum_ack.is_none_or(|age| age > self.replica.timeouts().failover());
         if is_alone {
             return Err("this leader can't reach a majority".into());
         }

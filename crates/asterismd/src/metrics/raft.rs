@@ -1,7 +1,7 @@
 //! Metrics of consensus: leadership, replication progress and disk.
 
 use asterism_model::stored;
-use asterism_raft::{Meters, Role, Status, View};
+use asterism_raft::{Meters, Role, Status, Timeouts, View};
 
 use super::Sheet;
 use crate::agreement::Compared;
@@ -85,6 +85,15 @@ pub(super) fn fill(sheet: &mut Sheet, status: &Status, view: &View, meters: &Met
         "How long the disk took to sync the log",
         &[],
         meters.sync.clone(),
+    );
+}
+
+pub(super) fn timeouts(sheet: &mut Sheet, timeouts: &Timeouts) {
+    sheet.gauges(
+        "asterism_raft_member_round_trip_seconds",
+        "The median of the last five round trips to a member",
+        ["node"],
+        timeouts.round_trips().into_iter().map(|(node, trip)| ([node.to_string()], trip.as_secs_f64())),
     );
 }
 

@@ -18,8 +18,8 @@ pub use local::LocalStatus;
 
 use crate::peers::PeerClients;
 
-/// How long another replica may take to report its status. Shorter than clients wait, so that a frozen
-/// replica delays nobody.
+/// How long another replica may take to report its status, on top of the round trip. Shorter than clients
+/// wait, so that a frozen replica delays nobody.
 const ASK_DEADLINE: Duration = Duration::from_secs(1);
 
 /// The time within which changes of the leader are counted.
@@ -48,12 +48,13 @@ impl Statuses {
     pub async fn ask(&self, peer: &Peer) -> Result<v1::ReplicaStatus, String> {
         let mut admin = self.peers.admin(peer).map_err(|error| error.to_string())?;
         let mut request = Request::new(v1::GetClusterStatusRequest { local: true });
-        request.set_timeout(ASK_DEADLINE);
+        let deadline = ASK_DEADLINE + self.local.replica.timeouts().round_trip(peer.node);
+        request.set_timeout(deadline);
         let asking = admin.get_cluster_status(request);
-        let answer = match tokio::time::timeout(ASK_DEADLINE, asking).await {
+        let answer = match tokio::time::timeout(deadline, asking).await {
             Ok(Ok(answer)) => answer.into_inner(),
             Ok(Err(status)) => return Err(status.message().to_owned()),
-            Err(_) => return Err(format!("no answer within {ASK_DEADLINE:?}")),
+            Err(_) => return Err(format!("no answer within {deadline:.0?}")),
         };
         answer
             .replicas

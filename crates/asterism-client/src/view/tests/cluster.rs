@@ -28,6 +28,7 @@ fn message() -> v1::ClusterStatus {
             certificate_ends_ms: 1_779_776_000_000,
             certificate_days_left: 90,
             certificate_alarms: Vec::new(),
+            round_trips_ms: [(2, 80), (3, 40), (4, 300)].into(),
             ..Default::default()
         })
     };
@@ -87,6 +88,7 @@ fn the_cluster() {
             2            10.0.0.2:7400  follower     7     120  118      100       2    12        4      fedcba98  90 d  0.1.0
             3 (drained)  10.0.0.3:7400  unreachable  -     -    -        -         -    -         -      -         -     -
             4 (learner)  10.0.0.4:7400  learner      7     120  120      100       0    12        4      ffff      90 d  0.1.0
+            round trips: 1-2: 80 ms, 1-4: 300 ms, 2-4: 300 ms
             controller 3: connection refused
         "#]],
     );

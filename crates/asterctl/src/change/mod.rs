@@ -44,9 +44,11 @@ impl Context {
         if args.dry_run {
             return self.dry_run(&args.output, change).await.map_err(explain);
         }
-        let request_id = self.request_id(args).await?;
+        let preview = self.client.call_beside(v1::PreviewWriteRequest { change: Some(change) });
+        let preview = async { Ok(if_supported(preview.await)) };
+        let (preview, request_id) = tokio::try_join!(biased; preview, self.request_id(args))?;
         let goal = goals::of_operation(&operation);
-        let effect = match self.preview(change).await {
+        let effect = match preview {
             Ok(Some(preview)) => preview.effect.unwrap_or_default(),
             Err(failure)
                 if failure.is(Reason::FeatureClosed)
@@ -95,15 +97,7 @@ impl Context {
 
     /// `None` if a replica is too old for it.
     pub async fn preview(&mut self, change: Change) -> Result<Option<v1::WritePreview>, Failure> {
-        match self.client.call(v1::PreviewWriteRequest { change: Some(change) }).await {
-            // It lacks the call, or has dropped the change.
-            Err(failure)
-                if failure.is_unknown_call() || ["operation", "change"].contains(&&*failure.field) =>
-            {
-                Ok(None)
-            }
-            answer => Ok(Some(answer?).filter(|preview| preview.effect.is_some())),
-        }
+        if_supported(self.client.call(v1::PreviewWriteRequest { change: Some(change) }).await)
     }
 
     /// Waits for a committed change, and prints the receipt.
@@ -174,6 +168,16 @@ pub fn require_level(cluster: &v1::ClusterStatus, feature: &str, needed: Feature
     }
     Err(Failure::from(ApiError::from(Refusal::FeatureClosed { feature: feature.into(), needed, level }))
         .into())
+}
+
+fn if_supported(answer: Result<v1::WritePreview, Failure>) -> Result<Option<v1::WritePreview>, Failure> {
+    match answer {
+        // It lacks the call, or has dropped the change.
+        Err(failure) if failure.is_unknown_call() || ["operation", "change"].contains(&&*failure.field) => {
+            Ok(None)
+        }
+        answer => Ok(Some(answer?).filter(|preview| preview.effect.is_some())),
+    }
 }
 
 fn newest_feature(mut operation: v1::write_request::Operation) -> Option<&'static level::Feature> {

@@ -142,15 +142,18 @@ impl Client {
         address: &str,
         time_left: Duration,
     ) -> Result<AdminClient<Channel>, Attempted> {
-        if let Some(channel) =
-            self.local.clone().or_else(|| self.connections().channels.get(address).cloned())
-        {
+        if let Some(channel) = self.local.clone() {
             return Ok(admin(channel));
+        }
+        let known = self.connections().channels.entry(address.to_owned()).or_default().clone();
+        if let Some(channel) = known.get() {
+            return Ok(admin(channel.clone()));
         }
         let endpoint = self.config.security.endpoint(address).map_err(Attempted::not_sent)?;
         let time_left = time_left.min(self.connect_timeout);
-        let channel = match timeout(time_left, endpoint.connect()).await {
-            Ok(Ok(channel)) => super::channel(channel),
+        let connecting = known.get_or_try_init(|| async { endpoint.connect().await.map(super::channel) });
+        let channel = match timeout(time_left, connecting).await {
+            Ok(Ok(channel)) => channel.clone(),
             Ok(Err(error)) => {
                 return Err(match certificate_problem(&error) {
                     Some(problem) => Attempted::of_certificates(problem),
@@ -166,7 +169,6 @@ impl Client {
                 return Err(Attempted::not_sent(Failure::local(Class::Unavailable, what)));
             }
         };
-        self.connections().channels.insert(address.to_owned(), channel.clone());
         Ok(admin(channel))
     }
 }

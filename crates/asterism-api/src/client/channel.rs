@@ -1,7 +1,11 @@
 //! The transport of calls, and what clients know about their connections.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
+use tokio::sync::OnceCell;
 use tonic::{Status, body::Body, codegen::http};
 use tower::{BoxError, Service, ServiceExt as _, util::BoxCloneSyncService};
 
@@ -21,7 +25,8 @@ where
 /// Shared by a client and its clones.
 #[derive(Debug, Default)]
 pub(super) struct Connections {
-    pub channels: BTreeMap<String, Channel>,
+    /// Concurrent calls wait for the same handshake.
+    pub channels: BTreeMap<String, Arc<OnceCell<Channel>>>,
     /// The addresses whose channels have carried an answer.
     pub answered: BTreeSet<String>,
     /// The replica to ask first: it answered last, or was named as the leader.

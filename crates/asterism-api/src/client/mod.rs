@@ -8,6 +8,7 @@ mod attempt;
 mod call;
 mod channel;
 mod handshake;
+mod nearby;
 mod restore;
 mod security;
 mod session;
@@ -21,7 +22,7 @@ use std::{
     time::Duration,
 };
 
-use tokio::time::Instant;
+use tokio::{sync::OnceCell, time::Instant};
 use tonic::{Request, Response, Status};
 
 pub use call::{Retry, ServerStreaming, Unary};
@@ -45,6 +46,8 @@ pub const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(1500);
 /// connections and never answers, which would delay every command. The deadline doubles with each round, for
 /// distant replicas.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
+/// The same if no endpoint is nearby: two round trips around the earth.
+const DISTANT_CONNECT_TIMEOUT: Duration = Duration::from_millis(900);
 const ATTEMPT_MIN: Duration = Duration::from_millis(50);
 /// The pause between rounds is a small share of the time that the call has waited. A call thus ends soon
 /// after an election, and retries rarely during an outage.
@@ -79,6 +82,7 @@ pub struct ClientConfig {
 pub struct Client {
     config: ClientConfig,
     connections: Arc<Mutex<Connections>>,
+    nearby: Arc<OnceCell<Option<String>>>,
     /// Carries the calls to all addresses, if it is set.
     local: Option<Channel>,
     session: Option<OpenedSession>,
@@ -93,6 +97,7 @@ impl Clone for Client {
         Self {
             config: self.config.clone(),
             connections: self.connections.clone(),
+            nearby: self.nearby.clone(),
             local: self.local.clone(),
             session: None,
             ..*self
@@ -124,8 +129,16 @@ impl Client {
     }
 
     fn unconnected(config: ClientConfig, local: Option<Channel>) -> Self {
-        let connections = Arc::default();
-        Self { config, connections, local, session: None, connect_timeout: CONNECT_TIMEOUT, on_delay: None }
+        let (connections, nearby) = Default::default();
+        Self {
+            config,
+            connections,
+            nearby,
+            local,
+            session: None,
+            connect_timeout: CONNECT_TIMEOUT,
+            on_delay: None,
+        }
     }
 
     fn connections(&self) -> MutexGuard<'_, Connections> {
@@ -153,6 +166,16 @@ impl Client {
         .await
     }
 
+    /// A call that runs beside another one of this client, and so shares its round trips. Only the other one
+    /// reports a delay.
+    pub fn call_beside<R: Unary>(
+        &self,
+        request: R,
+    ) -> impl Future<Output = Result<R::Answer, Failure>> + use<R> {
+        let mut client = Self { on_delay: None, ..self.clone() };
+        async move { client.call(request).await }
+    }
+
     /// The status from a replica that belongs to a cluster, if any does. An emptied replica knows of none.
     ///
     /// # Errors
@@ -160,7 +183,7 @@ impl Client {
     pub async fn cluster_status(&mut self) -> Result<v1::ClusterStatus, Failure> {
         let request = v1::GetClusterStatusRequest { local: false };
         let mut status = self.call(request).await?;
-        for endpoint in self.config.endpoints.clone().into_iter().skip(1) {
+        for endpoint in self.round().into_iter().rev().skip(1) {
             if status.cluster_id.is_some() {
                 break;
             }
@@ -198,7 +221,8 @@ impl Client {
         let deadline = start + timeout;
         let mut history = History::default();
         let mut attempt_timeout = self.config.attempt_timeout + work;
-        self.connect_timeout = CONNECT_TIMEOUT;
+        let nearby = self.nearby.get_or_init(|| nearby::find(&self.config.endpoints)).await;
+        self.connect_timeout = if nearby.is_some() { CONNECT_TIMEOUT } else { DISTANT_CONNECT_TIMEOUT };
         let mut on_delay = self.on_delay;
         loop {
             let mut round = self.round();
@@ -255,7 +279,9 @@ impl Client {
     /// All endpoints, in reverse order of attempts.
     fn round(&self) -> Vec<String> {
         let preferred = self.connections().preferred.clone();
-        let mut round: Vec<String> = preferred.iter().chain(&self.config.endpoints).cloned().collect();
+        let nearby = self.nearby.get().into_iter().flatten();
+        let mut round: Vec<String> =
+            preferred.iter().chain(nearby).chain(&self.config.endpoints).cloned().collect();
         let mut seen = BTreeSet::new();
         round.retain(|address| seen.insert(address.clone()));
         round.reverse();

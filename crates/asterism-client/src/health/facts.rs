@@ -56,13 +56,11 @@ impl Facts {
             None => return Ok(facts),
             Some(false) => facts.seen = Err("no majority of the voters answers".into()),
             Some(true) => {
-                let asked = facts.ask(client, v1::Consistency::Linearizable).await;
-                let seen = match asked {
-                    Ok(()) => client.call(v1::VerifyRequest::default()).await,
-                    Err(failure) => Err(failure),
-                };
-                facts.seen =
-                    seen.map(|verification| LeaderFacts { verification }).map_err(|failure| failure.message);
+                let verifying = client.call_beside(v1::VerifyRequest::default());
+                let seen = tokio::try_join!(facts.ask(client, v1::Consistency::Linearizable), verifying);
+                facts.seen = seen
+                    .map(|((), verification)| LeaderFacts { verification })
+                    .map_err(|failure| failure.message);
             }
         }
         if facts.seen.is_err() {
@@ -84,11 +82,11 @@ impl Facts {
 
     async fn ask(&mut self, client: &mut Client, consistency: v1::Consistency) -> Result<(), Failure> {
         let consistency = consistency.into();
-        self.pools = client.call(v1::ListPoolsRequest { consistency, pool: None }).await?.pools;
-        let hosts = v1::ListHostsRequest { consistency, pool: None, host: None };
-        self.hosts = client.call(hosts).await?.hosts;
-        let networks = v1::ListNetworksRequest { consistency, network: None };
-        self.networks = client.call(networks).await?.networks;
+        let pools = client.call_beside(v1::ListPoolsRequest { consistency, pool: None });
+        let hosts = client.call_beside(v1::ListHostsRequest { consistency, pool: None, host: None });
+        let networks = client.call(v1::ListNetworksRequest { consistency, network: None });
+        let (pools, hosts, networks) = tokio::try_join!(pools, hosts, networks)?;
+        (self.pools, self.hosts, self.networks) = (pools.pools, hosts.hosts, networks.networks);
         self.topologies.clear();
         for network in self.topologies_to_read() {
             match client.call(v1::GetTopologyRequest { consistency, network }).await {

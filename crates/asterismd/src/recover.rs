@@ -79,7 +79,8 @@ Kept: all entries up to {committed}, which were committed. The state has pools: 
 May be lost: changes that other nodes have and this one lacks. Compare this output on all remaining nodes, and recover the one with the highest timeline, then the highest revision. If their last changes differ, you lose those of the others.
 {copies}
 Recovery makes controller {node} the only voter, with a higher epoch than any earlier leader. All others are removed permanently, and their ids can't be used again:
-{removed}Stop them if you can. This controller refuses any that keep running, and so does every host that it has claimed.
+{removed}If they are only cut off from this controller, they may be working: do not recover, and repair the network. Recovery would make two clusters that never merge. Each would accept changes and rewrite the hosts that it reaches, and the changes of the others would be lost.
+Make sure that they are stopped. This controller refuses any that keep running, and so does every host that it has claimed.
 ",
         dir = dir.display(),
         version = version(state),

@@ -12,6 +12,10 @@ use crate::view::upgrade::level;
 /// The lag, in entries, above which a replica gets a warning: it will soon need a snapshot.
 const LAG: u64 = 1000;
 
+/// A minority can't tell a cut from the failure of the others.
+const CUT_OFF: &str = "behind a cut they may be working, and a recovery here would make two clusters that \
+    rewrite the same hosts and never merge";
+
 pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     let mut found = quorum(cluster);
     found.extend(digests(cluster));
@@ -61,18 +65,24 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
             voters_text(left, all)
         );
         let remedy = if count_voters(cluster, |replica| replica.refused.is_empty()) >= majority {
-            format!("start the controllers that don't answer; if they are lost, {}", recovery(cluster))
+            format!(
+                "start the controllers that don't answer, or repair the network to them; {CUT_OFF}; only if they are \
+                lost for good, {}",
+                recovery(cluster)
+            )
         } else {
             recovery(cluster)
         };
         found.push(symptom(Critical, "cluster", what).remedy(remedy));
     } else if cluster.leader.is_none() {
         let what = format!("no controller leads, although {}", voters_text(left, all));
-        let remedy = format!(
-            "check again in a second; then check the controllers' logs and the network between them, and start those that \
-            don't answer; as a last resort, {}",
-            recovery(cluster)
-        );
+        let check =
+            "check again in a few seconds; then check the controllers' logs and the network between them";
+        let remedy = if left == all {
+            format!("{check}; remove `[raft]` election timeouts that are too short for the round trips")
+        } else {
+            format!("{check}, and start those that don't answer; as a last resort, {}", recovery(cluster))
+        };
         found.push(symptom(Critical, "cluster", what).remedy(remedy));
     } else if left < all && left == majority {
         let what = format!("{}: one more failure loses the quorum", voters_text(left, all));

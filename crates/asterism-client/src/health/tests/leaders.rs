@@ -51,3 +51,11 @@ fn frequent_changes_name_their_cause_and_the_setting() {
     "#]],
     );
 }
+
+#[test]
+fn nothing_suggests_a_recovery_while_all_voters_take_part() {
+    let mut cluster = healthy().cluster;
+    cluster.leader = None;
+    let found = format!("{:?}", crate::health::replicas::examine(&cluster));
+    assert!(found.contains("no controller leads") && !found.contains("recover"), "{found}");
+}

@@ -211,7 +211,7 @@ fn checks_that_need_a_leader_are_unknown_without_a_quorum() {
         &facts,
         expect![[r#"
             critical  cluster: no quorum: 1 of 3 voters answers, and 2 are needed; nothing can be changed, networks keep working
-                do: start the controllers that don't answer; if they are lost, stop all controllers and run `asterismd recover` on controller 1, which has the most changes among those that answer; OPERATIONS: A majority is lost for good
+                do: start the controllers that don't answer, or repair the network to them; behind a cut they may be working, and a recovery here would make two clusters that rewrite the same hosts and never merge; only if they are lost for good, stop all controllers and run `asterismd recover` on controller 1, which has the most changes among those that answer; OPERATIONS: A majority is lost for good
             unknown  digest: no second controller answers, so there is nothing to compare
             unknown  cluster: it is unknown whether changes were lost: no controller leads a majority
             unknown  clock: no second controller answers, so there is nothing to compare

@@ -61,7 +61,7 @@ test: setup ## run all tests of Asterism itself, including the laboratory
 	.ci/test.sh
 
 test-external: lint ## run lint and the tests that need other systems: Chromium, libvirt, an emulated kernel, ...
-	@.ci/setup.sh $(EMULATION) $(VM_TOOLS) $(CLIENTS) etcd-server
+	@.ci/setup.sh $(EMULATION) $(VM_TOOLS) $(CLIENTS) etcd-server etcd-client
 	.ci/test.sh --external
 
 test-all: test ## run test and test-external, as CI does
@@ -95,7 +95,7 @@ e2e-kernel: build ## test plain and encrypted networks and gateways on the kerne
 	chaos-tests/kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
 	chaos-tests/kernel/run.sh mesh $(or $(IKE),strongswan)
 
-bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner vms cost waits failures moves scale networks kernel pools mesh gateway web" selects
+bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner vms cost waits failures moves scale networks kernel pools mesh gateway web sites" selects
 	.ci/bench.sh $(ONLY)
 
 cost: setup ## compare three asterismd with three etcd: writes, reads, failover, memory (two minutes)

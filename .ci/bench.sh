@@ -3,16 +3,21 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-sections=(planner vms cost waits failures moves scale networks kernel pools mesh gateway web)
+sections=(planner vms cost waits failures moves scale networks kernel pools mesh gateway web
+    sites-controllers sites-pools)
 page=docs/BENCHMARKS.md
 out=target/bench
 
 main() {
     [ $# -gt 0 ] || set -- "${sections[@]}"
-    local section status=0
+    local section status=0 chosen=()
+    for section in "$@"; do
+        if [ "$section" = sites ]; then chosen+=(sites-controllers sites-pools); else chosen+=("$section"); fi
+    done
+    set -- "${chosen[@]}"
     for section in "$@"; do
         [[ " ${sections[*]} " == *" $section "* ]] || {
-            echo "bench.sh: unknown section $section; expected one of: ${sections[*]}" >&2
+            echo "bench.sh: unknown section $section; expected one of: ${sections[*]} sites" >&2
             exit 2
         }
     done
@@ -37,6 +42,8 @@ measure() {
         pools) measure_pools ;;
         mesh) compare_shapes ;;
         gateway) time_gateway_failures ;;
+        sites-controllers) .ci/setup.sh etcd-server etcd-client && measure_sites controllers ;;
+        sites-pools) measure_sites pools ;;
         web) .ci/setup.sh chromium chromium-driver && build && cargo bench --workspace --bench web ;;
     esac
 }
@@ -91,6 +98,10 @@ measure_pools() {
         "$ASTERISM_BIN_DIR/asterism-lab" scale --pools 1 --hosts 16 --real --steady 10 && echo &&
             "$ASTERISM_BIN_DIR/asterism-lab" scale --pools 50 --hosts 16 --steady 10
     } | grep -v ' calls, '
+}
+
+measure_sites() {
+    find_programs && "$ASTERISM_BIN_DIR/asterism-lab" distance "$1" --rounds "${ROUNDS:-3}"
 }
 
 compare_shapes() {

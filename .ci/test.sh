@@ -152,6 +152,8 @@ benchmarks() {
     check "$lab" scale --pools 2 --hosts 2 --steady 5
     check "$lab" shapes idle --hosts 6 --rounds 1
     check "$lab" shapes traffic --rounds 1
+    check "$lab" distance controllers --only "80 ms" --seconds 1 --rounds 1 --no-verdict
+    check "$lab" distance pools --seconds 1 --no-verdict
 }
 
 # tests PROGRAM ARGUMENT...: runs a test program as cargo does.

@@ -24,6 +24,8 @@ pub struct ReplicaStatus {
 #[derive(Clone, Debug, Deserialize)]
 pub struct ReplicaState {
     pub role: String,
+    pub term: u64,
+    pub leader: Option<u8>,
     pub applied_index: u64,
     /// Counts state changes.
     pub revision: u64,
@@ -121,6 +123,22 @@ pub struct LinkStatus {
     pub from: String,
     pub to: String,
     pub state: String,
+}
+
+/// A line of `asterctl events -o json`.
+#[derive(Deserialize)]
+pub(crate) struct Event {
+    pub(crate) event: String,
+    pub(crate) text: String,
+}
+
+/// The texts of the events that trouble between pools must not cause, oldest first.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Reactions {
+    /// A star-center was elected.
+    pub centers: Vec<String>,
+    /// The BFD of a whole host got another speed.
+    pub bfd: Vec<String>,
 }
 
 /// Identifies the last leader that wrote to a host: `<cluster>:<epoch>:<revision>`.

@@ -12,8 +12,8 @@ use serde::de::DeserializeOwned;
 use crate::{
     address::HostName,
     answers::{
-        ClusterStatus, Fence, HostAnswer, HostStatus, NetworkStatus, ReplicaState, ReplicaStatus,
-        TopologyStatus,
+        ClusterStatus, Event, Fence, HostAnswer, HostStatus, NetworkStatus, Reactions, ReplicaState,
+        ReplicaStatus, TopologyStatus,
     },
     builder::LabBuilder,
     controller::Controller,
@@ -259,6 +259,24 @@ impl Lab {
     pub fn leaves(&self, network: &str) -> Result<Vec<HostName>> {
         let role_holders = self.role_holders(network)?;
         Ok(self.hosts.keys().copied().filter(|host| !role_holders.contains(host)).collect())
+    }
+
+    /// What leaders have done inside pools so far. Unlike the roles, this shows a center that moved and returned.
+    ///
+    /// # Errors
+    /// When no replica answers.
+    pub fn reactions_in_pools(&self) -> Result<Reactions> {
+        let mut reactions = Reactions::default();
+        for line in self.ctl("events -o json")?.lines() {
+            let Event { event, text } = serde_json::from_str(line)
+                .map_err(|error| unreadable(&["events"], &format!("{error}: {line}")))?;
+            match event.as_str() {
+                "star_center_elected" => reactions.centers.push(text),
+                "host_bfd_limited" => reactions.bfd.push(text),
+                _ => {}
+            }
+        }
+        Ok(reactions)
     }
 
     /// The fence of each running host that has one.

@@ -45,8 +45,8 @@ mod xapi;
 
 pub use address::{HostName, INTRUDER, controller as controller_address, mac_of};
 pub use answers::{
-    ClusterStatus, Fence, Holder, HostStatus, LinkStatus, NetworkStatus, ReplicaState, ReplicaStatus,
-    StarStatus, TopologyStatus,
+    ClusterStatus, Fence, Holder, HostStatus, LinkStatus, NetworkStatus, Reactions, ReplicaState,
+    ReplicaStatus, StarStatus, TopologyStatus,
 };
 pub use binaries::find as find_program;
 pub use broadcast_probe::{BROADCAST_PORT, BroadcastProbe, Received};

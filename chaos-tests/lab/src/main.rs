@@ -2,6 +2,7 @@
 
 mod cli;
 mod demo;
+mod distance;
 mod scale;
 mod shapes;
 

@@ -4,6 +4,7 @@
 
 mod end_to_end;
 mod hosts;
+mod links;
 mod probing;
 mod sandbox;
 mod scenarios;

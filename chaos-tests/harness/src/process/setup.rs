@@ -40,6 +40,7 @@ pub(super) fn build(options: &Options) -> Result<World> {
         .build()?;
     let disks = mount_disks(&mut lab, all)?;
     (1..=all).try_for_each(|node| nemesis::prepare_clock(&mut lab, node))?;
+    nemesis::prepare_sites(&mut lab, options, all)?;
     let members: Vec<u8> = (1..=options.nodes).collect();
     for node in &members {
         lab.controller_mut(*node)?.start()?;

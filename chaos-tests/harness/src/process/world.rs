@@ -38,6 +38,7 @@ pub(super) struct World {
     pub damaged: BTreeSet<u8>,
     busy_controllers: BTreeSet<u8>,
     busy_hosts: BTreeSet<HostName>,
+    pub has_site_fault: bool,
     /// Number of requests to convert the second network.
     pub conversions: usize,
     pub fault_windows: Vec<FaultWindow>,
@@ -76,6 +77,7 @@ impl World {
             damaged: BTreeSet::new(),
             busy_controllers: BTreeSet::new(),
             busy_hosts: BTreeSet::new(),
+            has_site_fault: false,
             conversions: 0,
             fault_windows: Vec::new(),
             rejoining: BTreeSet::new(),

@@ -1,6 +1,7 @@
 //! Defines the command line and dispatches to the commands.
 
 mod demo;
+mod distance;
 mod exec;
 mod internal;
 mod remote;
@@ -94,6 +95,8 @@ enum Command {
     Scale(scale::Scale),
     /// Compare a mesh with stars: traffic, interruptions and CPU use
     Shapes(shapes::Shapes),
+    /// Measure controllers and pools at different sites, and check their promises
+    Distance(distance::Distance),
     /// Run an internal command
     #[command(hide = true, subcommand)]
     Internal(internal::Internal),
@@ -118,6 +121,7 @@ pub(crate) fn run() -> Result<ExitCode> {
         Command::Upgrade(upgrade) => upgrade.run(),
         Command::Scale(scale) => scale.run(),
         Command::Shapes(shapes) => shapes.run(),
+        Command::Distance(distance) => distance.run(),
         Command::Internal(internal) => internal.run(),
         Command::Exec(exec) => exec.run(lab),
         Command::Ctl(ctl) => ctl.run(lab),

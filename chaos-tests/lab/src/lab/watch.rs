@@ -50,6 +50,12 @@ impl Lab {
         move |flow| !stopped.contains(&flow.from) && !stopped.contains(&flow.to)
     }
 
+    /// The pool that has both VMs of a pair, if there is one.
+    pub fn pool_of(&self, flow: &Flow) -> Option<u8> {
+        let [from, to] = [&flow.from, &flow.to].map(|name| self.vm(name).ok().map(|vm| vm.host().pool));
+        from.filter(|_| from == to)
+    }
+
     fn control_pair(&self) -> Result<[Endpoint; 2]> {
         if let Some(pair) = self.control.get() {
             return Ok(pair.endpoints());

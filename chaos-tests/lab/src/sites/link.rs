@@ -100,17 +100,6 @@ impl Links {
     }
 }
 
-impl fmt::Display for Links {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.underlay.iter().try_for_each(|underlay| write!(f, "{underlay} "))?;
-        match self.ends {
-            [Some(one), Some(other)] => write!(f, "links between sites {one} and {other}"),
-            [Some(site), None] | [None, Some(site)] => write!(f, "links of site {site}"),
-            [None, None] => f.write_str("links between all sites"),
-        }
-    }
-}
-
 impl Direction {
     /// When a frame that is sent now arrives; `None` if it is dropped.
     pub fn send(&mut self, lane: usize, bytes: usize, now: Duration, random: u64) -> Option<Duration> {

@@ -185,10 +185,10 @@ impl Lab {
             return Err(unknown("site", site, sites));
         }
         if links.ends[0].is_some() && links.ends[0] == links.ends[1] {
-            return invalid(format!("there are no {links}: expected two different sites"));
+            return invalid("a site has no link to itself: expected two different sites".into());
         }
         if links.underlay == Some(Underlay::Vlan) {
-            return invalid(format!("there are no {links}: expected transport, management or both"));
+            return invalid("invalid link vlan: expected transport, management or both".into());
         }
         let mut state = self.sites.relay.state();
         for (from, to) in (FIRST..=SITES_MAX).flat_map(|from| (FIRST..=SITES_MAX).map(move |to| (from, to))) {

@@ -12,6 +12,7 @@ mod pool;
 mod requests;
 mod reset;
 mod revert;
+mod sites;
 
 use std::{collections::BTreeSet, fmt};
 
@@ -90,6 +91,10 @@ pub const ALL: &[&Nemesis] = &[
     &host::HANG,
     &host::PATH,
     &LINK,
+    &sites::CUT,
+    &sites::FAR,
+    &sites::LOSSY,
+    &sites::FLOOD,
     &requests::CONVERT,
     &pool::HANG,
     &pool::AWAY,
@@ -190,6 +195,7 @@ pub(super) use clock::prepare as prepare_clock;
 pub(super) use host::LINK;
 pub(super) use members::replace;
 pub(super) use revert::await_readmissions;
+pub(super) use sites::prepare as prepare_sites;
 
 #[cfg(test)]
 mod tests {

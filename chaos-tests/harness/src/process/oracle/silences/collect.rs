@@ -1,6 +1,6 @@
 //! Gaps, faults, stalls and leaders are observed in different places. This module puts them on one timeline.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use asterism_lab::{OFFICE, Result, probe};
 
@@ -13,6 +13,8 @@ use crate::process::{
 
 /// The precision of the periods without a leader, and of a fault's end.
 const STEP_MS: u64 = 50;
+/// After a link was repaired, frames wait this long behind those that it has delayed.
+const IN_FLIGHT_MS: u64 = 300;
 
 /// # Errors
 /// When the log of a switch can't be read.
@@ -50,14 +52,18 @@ fn stalls(world: &World, evidence: &Evidence<'_>, faults: &[Fault]) -> Result<Ve
         }
     }
     // Only a probe shows that the forwarding thread of a switch has waited.
-    for (end, length) in &evidence.late_answers {
-        let stall = stall(world.record.ms_at(*end), ms(*length));
+    let as_stall = |(end, length): &(Instant, Duration)| stall(world.record.ms_at(*end), ms(*length));
+    let across = evidence.late_answers_across.iter().map(as_stall).filter(|late| {
+        let mut links = faults.iter().filter(|fault| fault.effect == Effect::SiteTransport);
+        !links.any(|link| late.overlaps(link.from_ms, link.until_ms + IN_FLIGHT_MS))
+    });
+    for stall in evidence.late_answers.iter().map(as_stall).chain(across) {
         let mut outages = faults.iter().filter(|fault| matches!(fault.effect, Effect::HostDown(_)));
         if !outages.any(|outage| stall.overlaps(outage.until_ms.saturating_sub(STEP_MS), outage.until_ms)) {
             stalls.push(stall);
         }
     }
-    stalls.extend(evidence.stalls.iter().map(|(end, length)| stall(world.record.ms_at(*end), ms(*length))));
+    stalls.extend(evidence.stalls.iter().map(as_stall));
     stalls.sort_by_key(|stall| stall.from_ms);
     stalls.dedup_by(|next, last| {
         let overlaps = next.from_ms < last.until_ms;

@@ -25,6 +25,8 @@ const PLANNED_MS: u64 = 250;
 const FAILOVER_MS: u64 = 500;
 /// With a gateway, some hosts notice a failed root after 600 ms, and the standby may learn 100 ms late.
 const GATEWAY_FAILOVER_MS: u64 = 700;
+/// On a link between pools that has lost packets, BFD waits for up to 30 packets instead of 3.
+const LOSSY_LINK_MS: u64 = 2_700;
 /// A BFD session goes down, and comes up again with one packet a second.
 const BFD_RESTART_MS: u64 = 2_500;
 /// A new leader waits 3 s for a host, an election takes 1 s, and the new tunnels 2 s.
@@ -117,7 +119,10 @@ impl<'a> Case<'a> {
             self.faults.iter().any(|other| other.effect == Effect::Conversion && other.from_ms <= start);
         let is_only_path = |one: HostName, other: HostName| {
             // The root's standby has one uplink, unless the VLAN is its second.
-            let may_be_single = self.gateway_pool.is_none() && one.pool == other.pool || !self.has_standbys;
+            // The other uplinks of any other standby lead to another site.
+            let is_apart = self.active().any(|other| other.effect == Effect::SiteTransport);
+            let may_be_single =
+                (self.gateway_pool.is_none() || is_apart) && one.pool == other.pool || !self.has_standbys;
             may_be_single && (is_own(one) || is_own(other)) || may_be_mesh && is_own(one) && is_own(other)
         };
         let (until_ms, promise) = match fault.effect {
@@ -136,10 +141,20 @@ impl<'a> Case<'a> {
             }
             Effect::Conversion => (with_leader(BFD_RESTART_MS), "a network is converted"),
             Effect::Stall => (fault.until_ms + BFD_RESTART_MS, "a switch gets no CPU"),
+            Effect::SiteTransport if self.is_between_pools() => {
+                (self.recovered_at(fault), "the link between sites fails")
+            }
+            Effect::SiteTransport | Effect::SiteManagement => return None,
             Effect::Move(_) | Effect::Disabled(_) => return None,
             Effect::Unmanaged(_) | Effect::XapiDown(_) | Effect::NoLeader => return None,
         };
         Some(Limit { until_ms, promise })
+    }
+
+    /// The machine on the VLAN counts as part of the gateway's pool.
+    fn is_between_pools(&self) -> bool {
+        let pool = |end: usize| self.gap.hosts.get(end).map(|host| host.pool).or(self.gateway_pool);
+        pool(0) != pool(1)
     }
 
     /// The limit for traffic that passed through a failed host or path at `start`.
@@ -153,15 +168,19 @@ impl<'a> Case<'a> {
         let others = self.faults.iter().filter(|other| *other != failure && other.from_ms <= start);
         let others: Vec<&Fault> =
             others.filter(affects_standby).filter(|other| start <= self.recovered_at(other)).collect();
+        let mut earlier = self.faults.iter().filter(|other| other.from_ms <= start);
+        let may_be_lossy =
+            self.is_between_pools() && earlier.any(|other| other.effect == Effect::SiteTransport);
+        let late_ms = if may_be_lossy { LOSSY_LINK_MS } else { 0 };
         let is_over = start > failure.until_ms + BFD_RESTART_MS;
         if is_over || self.has_standbys && others.is_empty() {
             let length_ms = if self.gateway_pool.is_some() { GATEWAY_FAILOVER_MS } else { FAILOVER_MS };
-            return Limit { until_ms: start + length_ms, promise: "a host or path fails" };
+            return Limit { until_ms: start + late_ms + length_ms, promise: "a host or path fails" };
         }
         // The leader may elect a host that has failed too.
         let all_fit_at = others.iter().map(|other| other.until_ms).max().unwrap_or(start);
         let elected_at = all_fit_at.clamp(start, start + GIVE_UP_MS);
-        let until_ms = self.postponed(start, elected_at + REPAIR_MS, failure);
+        let until_ms = self.postponed(start, elected_at + late_ms + REPAIR_MS, failure);
         Limit { until_ms, promise: "a host or path fails while no standby is ready" }
     }
 
@@ -170,9 +189,12 @@ impl<'a> Case<'a> {
         match fault.effect {
             // Probes wait in the queues of a stalled switch. They get lost afterwards, while BFD is down.
             Effect::Stall => fault.until_ms + BFD_RESTART_MS,
-            Effect::NoLeader | Effect::Unmanaged(_) | Effect::XapiDown(_) => noticed_at(fault),
+            Effect::NoLeader | Effect::Unmanaged(_) | Effect::XapiDown(_) | Effect::SiteManagement => {
+                noticed_at(fault)
+            }
             Effect::HostDown(_)
             | Effect::PathCut(..)
+            | Effect::SiteTransport
             | Effect::LinkDown(_)
             | Effect::Disabled(_)
             | Effect::Move(_)
@@ -185,11 +207,15 @@ impl<'a> Case<'a> {
     fn postponed(&self, start: u64, mut due: u64, cause: &Fault) -> u64 {
         for fault in self.faults.iter().filter(|fault| *fault != cause) {
             let blocks = match fault.effect {
-                Effect::NoLeader | Effect::Unmanaged(_) | Effect::HostDown(_) => true,
+                Effect::NoLeader | Effect::Unmanaged(_) | Effect::HostDown(_) | Effect::SiteManagement => {
+                    true
+                }
                 Effect::Stall => !is_short_stall(fault),
                 Effect::XapiDown(pool) => cause.effect.unfit_hosts().iter().any(|host| host.pool == pool),
                 // These wait for their new tunnels.
-                Effect::PathCut(..) => matches!(cause.effect, Effect::Move(_) | Effect::Conversion),
+                Effect::PathCut(..) | Effect::SiteTransport => {
+                    matches!(cause.effect, Effect::Move(_) | Effect::Conversion)
+                }
                 Effect::LinkDown(_) | Effect::Disabled(_) | Effect::Move(_) | Effect::Conversion => false,
             };
             if blocks && fault.from_ms <= due && start <= noticed_at(fault) {
@@ -220,10 +246,12 @@ fn is_short_stall(fault: &Fault) -> bool {
 /// When the leader must have noticed that a fault has ended.
 fn noticed_at(fault: &Fault) -> u64 {
     let delay_ms = match fault.effect {
-        Effect::HostDown(_) | Effect::Unmanaged(_) => fault.length_ms().min(RECONNECT_MS),
+        Effect::HostDown(_) | Effect::Unmanaged(_) | Effect::SiteManagement => {
+            fault.length_ms().min(RECONNECT_MS)
+        }
         Effect::XapiDown(_) => XAPI_START_MS,
         // The tunnel that was cut, or those of a new standby, must come up.
-        Effect::PathCut(..) | Effect::Move(_) => BFD_RESTART_MS,
+        Effect::PathCut(..) | Effect::SiteTransport | Effect::Move(_) => BFD_RESTART_MS,
         Effect::LinkDown(_) | Effect::Disabled(_) | Effect::Conversion | Effect::NoLeader | Effect::Stall => {
             0
         }

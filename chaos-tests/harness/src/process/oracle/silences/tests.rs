@@ -24,9 +24,21 @@ fn limit(faults: Faults) -> u64 {
 
 #[test]
 fn faults_of_the_control_plane_excuse_no_gap() {
-    for effect in [NoLeader, Unmanaged(OWN), XapiDown(1), Disabled(OWN), Move(ROOT), Conversion] {
+    for effect in
+        [NoLeader, SiteManagement, Unmanaged(OWN), XapiDown(1), Disabled(OWN), Move(ROOT), Conversion]
+    {
         assert_eq!(limit(&[(effect, 19_000, 30_000)]), 250, "{effect:?}");
     }
+}
+
+#[test]
+fn trouble_between_sites_excuses_only_gaps_between_pools() {
+    let apart = (SiteTransport, 19_990, 30_000);
+    let inside = |faults: Faults| with_gap(faults, &[PEER, STANDBY], true, None).judge().0[0].limit_ms;
+    let from_vlan = |host| with_gap(&[apart], &[host], true, Some(2)).judge().0[0].limit_ms;
+    assert_eq!([inside(&[apart]), from_vlan(PEER), inside(&[apart, ROOT_DIES])], [250, 250, 500]);
+    assert_eq!([limit(&[apart]), from_vlan(OWN)], [18_500; 2]);
+    assert_eq!(limit(&[(SiteTransport, 1_000, 2_000), ROOT_DIES]), 3_200);
 }
 
 #[test]

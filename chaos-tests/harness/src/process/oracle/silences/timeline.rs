@@ -47,6 +47,10 @@ pub enum Effect {
     LinkDown(HostName),
     /// The host forwards, but can't be written.
     Unmanaged(HostName),
+    /// The tunnels between sites are slow, lossy, saturated or cut.
+    SiteTransport,
+    /// The same for the management network.
+    SiteManagement,
     /// Its pool has disabled the host, which drains it.
     Disabled(HostName),
     /// The XAPI of this pool does not show which hosts are enabled.
@@ -78,6 +82,7 @@ impl Effect {
             Self::HostDown(host) | Self::LinkDown(host) | Self::Disabled(host) => vec![host],
             Self::PathCut(one, other) => vec![one, other],
             Self::Unmanaged(_) | Self::XapiDown(_) | Self::NoLeader => Vec::new(),
+            Self::SiteTransport | Self::SiteManagement => Vec::new(),
             Self::Move(_) | Self::Conversion | Self::Stall => Vec::new(),
         }
     }
@@ -91,6 +96,8 @@ impl fmt::Display for Fault {
             Effect::PathCut(one, other) => write!(f, "no path between {one} and {other}"),
             Effect::LinkDown(host) => write!(f, "{host} has no link to the VLAN"),
             Effect::Unmanaged(host) => write!(f, "{host} can't be written"),
+            Effect::SiteTransport => write!(f, "bad transport links between sites"),
+            Effect::SiteManagement => write!(f, "bad management links between sites"),
             Effect::Disabled(host) => write!(f, "{host} is disabled"),
             Effect::XapiDown(pool) => write!(f, "the XAPI of p{pool} is down"),
             Effect::Move(host) => write!(f, "a move to {host} is requested"),

@@ -11,6 +11,7 @@ mod hosts;
 mod pools;
 mod report;
 mod setup;
+mod sites;
 mod testbed;
 pub(crate) mod upgrade;
 mod vms;
@@ -46,6 +47,7 @@ const STEPS: &[Group] = &[
     &[("reboot a host with an empty OVSDB", &hosts::reboot)],
     &[("move a VM to another pool", &vms::move_to_another_pool)],
     &[("fail over the master of a XAPI pool", &pools::change_master)],
+    &[("cut off a site, and reconnect it", &sites::cut_off)],
     &[("add a gateway to a VLAN, kill its host", &gateway::kill_gateway)],
 ];
 

@@ -330,7 +330,7 @@ fn sessions(raw: &RawOvsdb) -> anyhow::Result<SessionConfig> {
         duration("ovsdb.probe_interval", raw.probe_interval.as_deref(), PROBE_INTERVAL)?;
     config.liveness.probe_deadline =
         duration("ovsdb.probe_timeout", raw.probe_timeout.as_deref(), PROBE_TIMEOUT)?;
-    config.liveness.follows_distance = raw.probe_timeout.is_none();
+    config.liveness.follows_distance = config.liveness.probe_deadline == PROBE_TIMEOUT;
     Ok(config)
 }
 

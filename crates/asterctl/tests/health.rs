@@ -127,6 +127,20 @@ test!(the_exit_code_of_verify_follows_the_severity, |setup| {
     );
 });
 
+test!(a_leader_that_reaches_no_host_is_one_alarm_and_programs_nothing, |setup| {
+    setup.add_pool("p1", &["a", "b"]);
+    setup.add_pool("p2", &["c"]);
+    setup.hosts.iter_mut().for_each(|host| host.kill());
+    let alarm = "controller 1: it leads and reaches none of the 3 hosts";
+    until_true("the hosts are lost", || String::from_utf8_lossy(&setup.run("doctor").stdout).contains(alarm))
+        .await;
+    let created = setup.exits(0, "network create blue --pool p1:storage --pool p2:storage");
+    assert!(created.contains("(committed, ") && created.contains("none is programmed"), "{created}");
+    let found = setup.exits(9, "doctor");
+    let critical = Vec::from_iter(found.lines().filter(|line| line.starts_with("critical")));
+    assert!(matches!(critical[..], [only] if only.contains(alarm)), "{found}");
+});
+
 test!(files_go_to_stdout_and_through_links_and_replace_no_key, |setup| {
     let saved = setup.run("snapshot save -");
     assert!(asterism_model::backup::Backup::decode(&saved.stdout).is_ok(), "{saved:?}");

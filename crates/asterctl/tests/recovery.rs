@@ -227,6 +227,7 @@ async fn a_rebuilt_machine_rejoins_at_another_address_and_a_missing_one_is_named
     three.shows(&format!("member add 3={address} --wait 40s"), 0, "").await;
     three.are_well().await;
 
-    three.shows(&format!("member add 4={}", three.0.cluster.addresses[&4]), 0, "\n[secrets]\n").await;
+    let add = format!("member add 4={}", three.0.cluster.addresses[&4]);
+    assert!(three.shows(&add, 0, "\n[secrets]\n").await.contains("\n[ovsdb.tls]\n"));
     three.shows("doctor", 8, "start it, or run `asterctl member remove 4`").await;
 }

@@ -5,5 +5,6 @@
 mod duplicates;
 mod laws;
 mod layers;
+mod reach;
 mod scenarios;
 mod verify;

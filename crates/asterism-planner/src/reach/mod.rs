@@ -35,7 +35,8 @@ pub fn targets(state: &NetworkState) -> Vec<Target> {
     let listens =
         |host: &&Host| state.pools().get(&host.pool).and_then(Pool::xapi).is_none_or(|xapi| xapi.has_carried);
     let mut hosts: Vec<&Host> = state.hosts().values().filter(listens).collect();
-    hosts.sort_by_key(|host| host.id.0.reverse_bits());
+    // Fibonacci hashing spreads consecutive ids evenly.
+    hosts.sort_by_key(|host| host.id.0.wrapping_mul(0x9e37_79b9));
     let (mut taken, mut tiers) = (BTreeMap::new(), [const { Vec::new() }; 3]);
     for host in hosts {
         let tier: &mut usize = taken.entry(host.pool).or_default();

@@ -31,9 +31,12 @@ use crate::{
 
 /// How often the leader looks at what it lacks.
 const PACE: Duration = Duration::from_millis(250);
-/// The time for the messages to and from another controller. The leader's own checks start this much later
-/// than the others', so that hosts which return meanwhile count for the leader.
-const TRANSIT: Duration = Duration::from_secs(1);
+/// The sessions that one fault ends are all lost within this time, the interval of their probes.
+const SETTLE: Duration = Duration::from_secs(1);
+/// The leader's own checks start later than the others', so that hosts which return meanwhile count for it.
+const HEAD_START: Duration = Duration::from_millis(500);
+/// The time for the messages to and from another controller.
+const TRANSIT: Duration = Duration::from_secs(2);
 
 /// Works while this replica leads.
 pub struct Scout {
@@ -114,10 +117,11 @@ impl Scout {
             if view.index != index {
                 (index, sample) = (view.index, Sample::of(&view.state));
             }
-            let own = self.not_failed(&sample);
-            if !handover.is_due(&sample, &own, clock.tick()) {
+            if !handover.is_due(&sample, &self.not_failed(&sample), clock.tick()) {
                 continue;
             }
+            sleep(SETTLE).await;
+            let own = self.not_failed(&sample);
             let successor = self.compare(&sample, &own).await;
             handover.record_comparison(own, clock.tick());
             let Some(to) = successor else { continue };
@@ -143,7 +147,7 @@ impl Scout {
         }));
         // A session may only be waiting for its next attempt, or fail in a way that every leader would meet.
         let retried = async {
-            sleep(TRANSIT).await;
+            sleep(HEAD_START).await;
             self.reached_by(this, lacking).await
         };
         let (others, retried) = tokio::join!(others, retried);
@@ -168,7 +172,7 @@ impl Scout {
         // An older version would record the unknown call as denied, in the audit trail.
         self.statuses.ask(peer).await.ok()?.vitals?.reach?;
         let mut admin = self.peers.admin(peer).ok()?;
-        Some(timeout(DEADLINE + TRANSIT * 2, admin.check_reach(request)).await.ok()?.ok()?.into_inner())
+        Some(timeout(DEADLINE + TRANSIT, admin.check_reach(request)).await.ok()?.ok()?.into_inner())
     }
 
     fn not_failed(&self, sample: &Sample) -> BTreeSet<Target> {

@@ -21,8 +21,6 @@ pub struct Consensus {
     pub node: NodeId,
     pub replica: Replica,
     pub clock: Clock,
-    /// The longest time until another replica leads after the leader fails.
-    pub failover: Duration,
 }
 
 /// The number of voters, and how many of them take part.

@@ -71,9 +71,8 @@ pub async fn serve(
 > {
     let Parts { replica, clock, view, clients, credentials, counters, traces, vitals, checker, compared } =
         parts;
-    let failover = config.failover();
     let Limits { connections, requests, request_bytes, writes_per_second } = config.limits;
-    let consensus = Consensus { node: config.node, replica: replica.clone(), clock: clock.clone(), failover };
+    let consensus = Consensus { node: config.node, replica: replica.clone(), clock: clock.clone() };
     let denied = Denied::start(consensus.clone(), clients.clone());
     let callers = SeenCallers::default();
     let (revoked, following) = Revoked::follow(replica.clone());
@@ -96,7 +95,6 @@ pub async fn serve(
         view: view.clone(),
         counters,
         vitals: vitals.clone(),
-        failover,
         compared: compared.subscribe(),
     };
     let digests = Digests::default();

@@ -16,8 +16,6 @@ mod tests;
 mod traffic;
 mod work;
 
-use std::time::Duration;
-
 use asterism_planner::Targets;
 use asterism_raft::{Replica, Role};
 use tokio::sync::watch;
@@ -35,8 +33,6 @@ pub struct Metrics {
     pub view: LeaderWatch,
     pub counters: Counters,
     pub vitals: Vitals,
-    /// A leader is not ready if no majority has answered it for longer than this.
-    pub failover: Duration,
     /// The result of the last comparison of the replicas.
     pub compared: watch::Receiver<Compared>,
 }

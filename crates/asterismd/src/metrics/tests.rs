@@ -39,7 +39,6 @@ impl Stage {
             view,
             counters: Counters::default(),
             vitals: Vitals::of(files.path().to_owned(), 1 << 20),
-            failover: Duration::from_secs(1),
             compared: watch::channel(Compared::default()).1,
         };
         Self { metrics, show, _files: files }

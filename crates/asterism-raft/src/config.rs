@@ -84,7 +84,7 @@ impl ReplicaConfig {
         let Timing { heartbeat, election_min, election_max, is_adaptive } = self.timing;
         // `Participant::time_elections` acts before these expire.
         let (election_min, election_max) =
-            if is_adaptive { (MAX_LEASE / 2, MAX_LEASE) } else { (election_min, election_max) };
+            if is_adaptive { (MAX_LEASE * 9 / 10, MAX_LEASE) } else { (election_min, election_max) };
         let config = openraft::Config {
             cluster_name: self.cluster.to_string(),
             heartbeat_interval: millis(heartbeat),

@@ -393,8 +393,10 @@ impl World<'_> {
         self.cluster.links.set_distance(Some(Distance { loss_percent: 0, ..distance }));
         self.live_until(SimInstant::now() + FAILOVER).await;
         self.kill(leader, true, TIMEOUT).await;
-        self.live_until(SimInstant::now() + FAILOVER).await;
-        let verdict = self.cluster.leader().map(drop).ok_or_else(|| format!("no leader after {FAILOVER:?}"));
+        // More than two survivors can split the vote.
+        let limit = if self.cluster.count > 3 { FAILOVER * 2 } else { FAILOVER };
+        self.live_until(SimInstant::now() + limit).await;
+        let verdict = self.cluster.leader().map(drop).ok_or_else(|| format!("no leader after {limit:?}"));
         self.recorder.judge("failover at a distance", verdict);
         self.repair().await;
         self.heal().await;

@@ -36,12 +36,14 @@ pub struct PeerClient {
     network: Network,
     peer: Peer,
     class: Class,
+    /// Whether the last heartbeat was given up for a read.
+    was_overtaken: bool,
 }
 
 impl Network {
     fn client(&self, target: u64, node: &Address, class: Class) -> PeerClient {
         let peer = Peer { node: NodeId(target), address: node.0.clone() };
-        PeerClient { network: self.clone(), peer, class }
+        PeerClient { network: self.clone(), peer, class, was_overtaken: false }
     }
 }
 
@@ -109,7 +111,18 @@ impl RaftNetworkV2<TokioTypes> for PeerClient {
         option: RPCOption,
     ) -> Result<AppendResult<TokioTypes>, RPCError<TokioTypes>> {
         let deadline = option.soft_ttl().max(ANSWER);
-        let answer = self.network.links.call(&self.peer, self.class, Method::Append, &rpc, deadline).await;
+        let links = &self.network.links;
+        // Only a later heartbeat confirms a read, and openraft sends one at a time. Every second one is
+        // awaited in any case, so that reads can't make a follower look silent.
+        let may_yield = self.class == Class::Control && !std::mem::take(&mut self.was_overtaken);
+        let (sent, mut last_read) = (links.local_node.timeouts.now(), links.last_read.subscribe());
+        let answer = tokio::select! {
+            answer = links.call(&self.peer, self.class, Method::Append, &rpc, deadline) => answer,
+            true = async { last_read.wait_for(|began| *began > sent).await.is_ok() }, if may_yield => {
+                self.was_overtaken = true;
+                Err(CallError { kind: CallErrorKind::Timeout, problem: "a read needs a newer one".into() })
+            }
+        };
         let answer = answer.map_err(|error| self.rpc_error(&error, RPCTypes::AppendEntries, deadline))?;
         self.network.links.local_node.appended(self.peer.node, &rpc, answer).map_err(unreachable)
     }

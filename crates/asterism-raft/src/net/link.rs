@@ -11,7 +11,7 @@ use std::{
 use asterism_model::{NodeId, chain};
 use futures::{Stream, stream};
 use serde::{Serialize, de::DeserializeOwned};
-use tokio::net::TcpStream;
+use tokio::{net::TcpStream, sync::watch};
 use tonic::{Code, Request, Response, Status, transport::Channel};
 
 use super::{
@@ -59,6 +59,8 @@ pub struct Links {
     pub(super) connector: Arc<dyn PeerConnector>,
     channels: Mutex<BTreeMap<(NodeId, Class), Known>>,
     problems: PeerProblems,
+    /// When the last read began that waits for a heartbeat to distant voters.
+    pub(super) last_read: watch::Sender<Duration>,
 }
 
 /// A channel, and what it was made for.
@@ -91,7 +93,13 @@ pub enum CallErrorKind {
 
 impl Links {
     pub fn new(local_node: Arc<LocalNode>, connector: Arc<dyn PeerConnector>) -> Self {
-        Self { local_node, connector, channels: Mutex::default(), problems: PeerProblems::default() }
+        Self {
+            local_node,
+            connector,
+            channels: Mutex::default(),
+            problems: PeerProblems::default(),
+            last_read: watch::Sender::default(),
+        }
     }
 
     /// The node that calls.

@@ -10,12 +10,12 @@ use futures::{Stream, StreamExt as _, stream};
 use openraft::raft::AppendEntriesRequest;
 use tokio::time::{Instant, timeout_at};
 
+use super::DISTANT;
 use crate::types::TokioTypes;
 
 /// How much later a follower applies the last entries. Only reads at a follower wait for this.
 const MAX_DELAY: Duration = Duration::from_millis(5);
-/// From this round trip on, entries would wait too long for the answer. Heartbeats carry the commit index.
-const DISTANT: Duration = Duration::from_millis(20);
+/// The same for a distant follower. Heartbeats carry the commit index too.
 const DISTANT_DELAY: Duration = Duration::from_secs(10);
 
 type Message = AppendEntriesRequest<TokioTypes>;

@@ -52,6 +52,9 @@ const MAX_SNAPSHOT_BYTES: u64 = 1 << 30;
 /// How long a replica waits for the next piece of a snapshot.
 const SNAPSHOT_IDLE: Duration = Duration::from_secs(5);
 
+/// From this round trip on, a message should not wait for the answer to a less urgent one.
+const DISTANT: Duration = Duration::from_millis(20);
+
 /// What precedes the pieces of a snapshot.
 #[derive(Debug, Serialize, Deserialize)]
 struct SnapshotHead {

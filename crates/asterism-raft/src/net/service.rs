@@ -14,7 +14,7 @@ use tokio::{sync::Mutex, time::timeout};
 use tonic::{Request, Response, Status, Streaming, transport::CertificateDer};
 
 use super::{
-    Description, Links, LocalNode, MAX_SNAPSHOT_BYTES, Misdirected, Question, ReadIndex, ReadRounds,
+    DISTANT, Description, Links, LocalNode, MAX_SNAPSHOT_BYTES, Misdirected, Question, ReadIndex, ReadRounds,
     SNAPSHOT_IDLE, SnapshotHead, Succession, wire::Ballot,
 };
 use crate::{
@@ -198,7 +198,18 @@ pub(super) async fn read_index(participant: &Participant<Links>) -> Result<ReadI
     }
     let option =
         LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(participant.timeouts().lease());
-    match participant.raft.get_read_linearizer(option).await {
+    let began = participant.timeouts().now();
+    let hurry = async {
+        if participant.timeouts().farthest() >= DISTANT {
+            // openraft queues the read's heartbeat after the batch of messages that contains the read. The
+            // second question is in a later batch.
+            for _ in 0..2 {
+                let _ = participant.raft.with_raft_state(|_| ()).await;
+            }
+            participant.transport.last_read.send_replace(began);
+        }
+    };
+    match futures::future::join(participant.raft.get_read_linearizer(option), hurry).await.0 {
         Ok(linearizer) => Ok(ReadIndex::Applied(*linearizer.read_log_id().log_id())),
         Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward))) => match forward.reason {
             ForwardReason::LeaseExpired => Ok(ReadIndex::NoQuorum),

@@ -68,12 +68,16 @@ impl<T: Transport> Participant<T> {
     ) -> Result<VoteResponse<TypesOf<T>>, RaftError<TypesOf<T>>> {
         let candidate = (message.last_log_id, Reverse(NodeId(message.vote.leader_id().voted_for)));
         let mut answer = self.raft.pre_vote(message).await?;
-        if answer.vote_granted && self.timeouts().timing.is_adaptive {
-            let (contact, mut timer) = (self.with_metrics(contact::<T>), self.timer());
-            answer.vote_granted = timer.admits(contact, candidate);
-            if answer.vote_granted {
-                timer.support(candidate, self.timeouts());
-            }
+        if !answer.vote_granted || !self.timeouts().timing.is_adaptive {
+            return Ok(answer);
+        }
+        let contact = self.with_metrics(contact::<T>);
+        answer.vote_granted = self.timer().admits(contact, candidate);
+        if answer.vote_granted {
+            self.timer().support(candidate, self.timeouts());
+        } else if self.timer().favours(contact, self.node()) {
+            // The other candidate may have refused this node while its lease lasted.
+            self.raft.trigger().elect(true).await?;
         }
         Ok(answer)
     }

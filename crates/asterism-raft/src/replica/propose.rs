@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use asterism_model::{Caller, Command, Operation, RequestId, Timestamp};
-use openraft::errors::{ClientWriteError, ForwardReason};
+use openraft::{
+    async_runtime::watch::WatchReceiver as _,
+    errors::{ClientWriteError, ForwardReason},
+};
 use tokio::time::{Instant, timeout};
 
 use super::{Proposed, Replica, rest};
@@ -71,10 +74,11 @@ impl Replica {
             return Err(ProposeError::TooLarge { size, max });
         }
         self.check_open(&proposal.command().operation)?;
+        self.wait_until_followed(deadline).await;
         if self.participant().is_cut_off() {
             return Err(ProposeError::NoQuorum);
         }
-        let permit = timeout(deadline, self.inner.proposals.acquire()).await;
+        let permit = timeout(rest(start, deadline), self.inner.proposals.acquire()).await;
         let Ok(Ok(_permit)) = permit else { return Err(ProposeError::Busy) };
         let left = rest(start, deadline);
         let Ok(written) = timeout(left, self.inner.batches.write(proposal)).await else {
@@ -89,6 +93,24 @@ impl Replica {
         let written = written.map_err(|error| self.propose_error(error))?;
         let reply = written.data.0.expect("a command's answer has a reply");
         Ok(Proposed { index: written.log_id.index, reply })
+    }
+
+    /// openraft refuses proposals until a majority has answered a new leader.
+    async fn wait_until_followed(&self, deadline: Duration) {
+        let mut metrics = self.inner.raft.metrics();
+        let followed = async {
+            loop {
+                let is_new = {
+                    let now = metrics.borrow_watched();
+                    now.state.is_leader() && now.last_quorum_acked.is_none()
+                };
+                if !is_new || metrics.changed().await.is_err() {
+                    return;
+                }
+            }
+        };
+        // The rest of the deadline is for openraft's answer.
+        let _ = timeout(self.timeouts().lease().min(deadline / 2), followed).await;
     }
 
     /// A command that an older replica can't read must not reach its log. This replica may lack the entry

@@ -133,6 +133,11 @@ impl<I: Copy + Eq> ElectionTimer<I> {
         (contact.last.is_none() || self.is_lease_over(contact)) && self.silence.favourite <= Some(candidate)
     }
 
+    /// Whether the first round is running, with `node` as its best candidate.
+    pub fn favours(&self, contact: Contact<I>, node: NodeId) -> bool {
+        self.is_lease_over(contact) && self.silence.favourite.is_some_and(|(_, best)| best.0 == node)
+    }
+
     /// A candidate got a pre-vote. If it is the first, this node leaves that round to it.
     pub fn support(&mut self, candidate: Rank, timeouts: &Timeouts) {
         let silence = &mut self.silence;

@@ -104,9 +104,11 @@ impl Timeouts {
         }
         let (now, farthest, mut measured) = (self.now(), self.farthest(), self.lock());
         measured.delays.retain(|(at, _)| now < *at + DELAY_MEMORY);
-        let longest = measured.delays.iter().map(|(_, delay)| *delay).max().unwrap_or_default();
+        measured.delays.sort_unstable_by_key(|(_, delay)| *delay);
+        // A single stall is no sign of load.
+        let repeated = measured.delays.iter().nth_back(1).map_or(Duration::ZERO, |(_, delay)| *delay);
         // Distance explains delays up to two retransmissions. They must not count twice.
-        let load = longest.saturating_sub(USUAL_DELAY + farthest * 2 * MARGIN_FACTOR);
+        let load = repeated.saturating_sub(USUAL_DELAY + farthest * 2 * MARGIN_FACTOR);
         ((farthest + load) * MARGIN_FACTOR).min(MAX_LEASE.saturating_sub(self.timing.election_max))
     }
 

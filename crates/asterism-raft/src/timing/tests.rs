@@ -70,14 +70,16 @@ fn a_nodes_own_stall_is_no_silence_of_the_leader() {
 }
 
 #[test]
-fn a_late_heartbeat_renews_the_lease_and_lengthens_it_for_a_while() {
+fn late_heartbeats_renew_the_lease_and_lengthen_it_for_a_while() {
     let mut node = Node::new(Timing::default(), &[]);
-    node.until(|due| due.ends_lease);
-    assert!(node.admits(3));
-    node.seen.contact.last = Some(1);
-    assert!(!node.admits(3));
-    node.until(|_| true);
-    assert_eq!(node.timeouts.lease(), ms(1350));
+    for (heartbeat, lease) in [(1, 450), (2, 1350)] {
+        node.until(|due| due.ends_lease);
+        assert!(node.admits(3));
+        node.seen.contact.last = Some(heartbeat);
+        assert!(!node.admits(3));
+        node.until(|_| true);
+        assert_eq!(node.timeouts.lease(), ms(lease));
+    }
     node.pass(DELAY_MEMORY);
     assert_eq!(node.timeouts.lease(), ms(450));
 }

@@ -34,6 +34,7 @@ mod refusals;
 mod router;
 mod sentinels;
 mod silent;
+mod sites;
 mod stage;
 mod steering;
 mod trace;

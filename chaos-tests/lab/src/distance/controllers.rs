@@ -27,8 +27,8 @@ const FAR: [(LinkQuality, u64); 4] = [
 ];
 const EXTRA_ROUND_TRIPS_MAX: f64 = 6.0;
 const REPLACED_MS_MAX: f64 = 3000.0;
-/// For the median.
-const REPLACED_ON_LAN_MS_MAX: f64 = 300.0;
+/// For the median. A debug build on a busy machine takes about 300 ms.
+const REPLACED_ON_LAN_MS_MAX: f64 = 400.0;
 /// Time between two commands while a link is watched.
 const COMMAND_INTERVAL: Duration = Duration::from_secs(15);
 const LOG_INTERVAL: Duration = Duration::from_millis(2);

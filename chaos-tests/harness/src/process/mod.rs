@@ -107,8 +107,7 @@ fn execute(
         probed_from_ms: monitors.since_ms,
         calls: monitors.broadcasters.tally(),
         stalls: monitors.broadcasters.take_stalls(),
-        late_answers: monitors.probe.late_answers(LATE, |flow| world.lab.pool_of(flow).is_some()),
-        late_answers_across: monitors.probe.late_answers(LATE, |flow| world.lab.pool_of(flow).is_none()),
+        late_answers: monitors.probe.late_answers(LATE),
         faults_ms: (faults_from_ms, healed_ms),
     };
     let timeline = oracle::timeline(world, &evidence)?;

@@ -272,11 +272,10 @@ impl Probe {
         logs.iter().filter(|log| !log.is_control).flat_map(of).collect()
     }
 
-    /// The arrival and the round-trip time of each answer of the selected flows that took at least `least`.
-    pub fn late_answers(&self, least: Duration, which: impl Fn(&Flow) -> bool) -> Vec<(Instant, Duration)> {
+    /// The arrival and the round-trip time of each answer that took at least `least`.
+    pub fn late_answers(&self, least: Duration) -> Vec<(Instant, Duration)> {
         let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
-        let chosen = logs.iter().filter(|log| which(&log.flow));
-        let late = chosen.flat_map(FlowLog::round_trips).filter(|(_, took)| *took >= least);
+        let late = logs.iter().flat_map(FlowLog::round_trips).filter(|(_, took)| *took >= least);
         late.map(|(sent, took)| (self.start + sent + took, took)).collect()
     }
 

@@ -40,10 +40,8 @@ pub(super) struct Evidence<'a> {
     pub calls: Tally,
     /// The end and the length of each scheduling stall of a monitor.
     pub stalls: Vec<(Instant, Duration)>,
-    /// The arrival and the round-trip time of each probe inside a pool that a switch has delayed.
+    /// The arrival and the round-trip time of each probe that a switch has delayed.
     pub late_answers: Vec<(Instant, Duration)>,
-    /// The same for the other probes, which a link between sites may have delayed instead.
-    pub late_answers_across: Vec<(Instant, Duration)>,
     /// Between the first fault and the last healing.
     pub faults_ms: (u64, u64),
 }

@@ -1,6 +1,6 @@
 //! Gaps, faults, stalls and leaders are observed in different places. This module puts them on one timeline.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use asterism_lab::{OFFICE, Result, probe};
 
@@ -52,18 +52,19 @@ fn stalls(world: &World, evidence: &Evidence<'_>, faults: &[Fault]) -> Result<Ve
         }
     }
     // Only a probe shows that the forwarding thread of a switch has waited.
-    let as_stall = |(end, length): &(Instant, Duration)| stall(world.record.ms_at(*end), ms(*length));
-    let across = evidence.late_answers_across.iter().map(as_stall).filter(|late| {
+    for (end, length) in &evidence.late_answers {
+        let stall = stall(world.record.ms_at(*end), ms(*length));
+        // A link between sites delays probes too, also those inside a pool that take a detour over it.
         let mut links = faults.iter().filter(|fault| fault.effect == Effect::SiteTransport);
-        !links.any(|link| late.overlaps(link.from_ms, link.until_ms + IN_FLIGHT_MS))
-    });
-    for stall in evidence.late_answers.iter().map(as_stall).chain(across) {
+        if links.any(|link| stall.overlaps(link.from_ms, link.until_ms + IN_FLIGHT_MS)) {
+            continue;
+        }
         let mut outages = faults.iter().filter(|fault| matches!(fault.effect, Effect::HostDown(_)));
         if !outages.any(|outage| stall.overlaps(outage.until_ms.saturating_sub(STEP_MS), outage.until_ms)) {
             stalls.push(stall);
         }
     }
-    stalls.extend(evidence.stalls.iter().map(as_stall));
+    stalls.extend(evidence.stalls.iter().map(|(end, length)| stall(world.record.ms_at(*end), ms(*length))));
     stalls.sort_by_key(|stall| stall.from_ms);
     stalls.dedup_by(|next, last| {
         let overlaps = next.from_ms < last.until_ms;

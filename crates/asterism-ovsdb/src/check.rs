@@ -29,7 +29,8 @@ pub enum CheckError {
 /// Connects, and asks for the schema. A handshake would not be enough: with TLS 1.3, a host refuses our
 /// certificate after it. The schema also needs packets of full size. The caller sets the deadline.
 pub async fn check(endpoint: OvsdbEndpoint, config: &SessionConfig) -> Result<(), CheckError> {
-    let mut stream = Dialer::new(endpoint, config.tls.as_ref(), config.connect_deadline)?.dial().await?;
+    let mut stream =
+        Dialer::dial_once::<CheckError>(endpoint, config.tls.as_ref(), config.connect_deadline).await?;
     stream.write_all(&encode_request(1, "get_schema", &json!([DATABASE]))).await.map_err(RpcEnd::Broken)?;
     let (mut codec, mut chunk) = (Codec::new(config.limits), vec![0; 16 << 10]);
     let result = loop {

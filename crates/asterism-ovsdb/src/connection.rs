@@ -99,13 +99,31 @@ impl Dialer {
         match &self.endpoint {
             OvsdbEndpoint::Unix(path) => Ok(Box::pin(self.within(UnixStream::connect(path)).await?)),
             OvsdbEndpoint::Tcp(address) | OvsdbEndpoint::Ssl(address) => {
-                let stream = self.within(TcpStream::connect(address)).await?;
-                self.prepare(&stream)?;
-                match &self.tls {
-                    Some(tls) => Ok(Box::pin(self.handshake(tls, stream).await?)),
-                    None => Ok(Box::pin(stream)),
-                }
+                self.secure(self.within(TcpStream::connect(address)).await?).await
             }
+        }
+    }
+
+    /// Connects without keeping a dialer. Reading certificates takes milliseconds, so it waits for the host.
+    pub(crate) async fn dial_once<E: From<DialerError> + From<ConnectError>>(
+        endpoint: OvsdbEndpoint,
+        tls: Option<&TlsConfig>,
+        deadline: Duration,
+    ) -> Result<Pin<Box<dyn Stream>>, E> {
+        let (&OvsdbEndpoint::Ssl(address), Some(_)) = (&endpoint, tls) else {
+            return Ok(Self::new(endpoint, tls, deadline)?.dial().await?);
+        };
+        let plain = Self { endpoint, tls: None, deadline };
+        let stream = plain.within(TcpStream::connect(address)).await?;
+        let dialer = plain.with_tls(tls)?;
+        Ok(dialer.secure(stream).await?)
+    }
+
+    async fn secure(&self, stream: TcpStream) -> Result<Pin<Box<dyn Stream>>, ConnectError> {
+        self.prepare(&stream)?;
+        match &self.tls {
+            Some(tls) => Ok(Box::pin(self.handshake(tls, stream).await?)),
+            None => Ok(Box::pin(stream)),
         }
     }
 

@@ -11,8 +11,8 @@ use std::{
 };
 
 use asterism_model::{
-    BfdState, CompactString, Encapsulation, NetworkId, ObservedBridge, ObservedPort, RowUuid, Shared,
-    gateway::patch_name,
+    BfdAddresses, BfdFilter, BfdState, CompactString, Encapsulation, NetworkId, ObservedBridge, ObservedPort,
+    RowUuid, Shared, gateway::patch_name,
 };
 
 use crate::broadcast;
@@ -48,6 +48,7 @@ pub struct End<M> {
     pub interval_ms: u64,
     pub multiplier: u64,
     is_draining: bool,
+    addresses: Option<BfdAddresses>,
     /// The interface that matches at the other end, if one does.
     pub peer: Option<Place<M>>,
     /// Whether frames pass now.
@@ -90,6 +91,12 @@ impl<M> Default for Fabric<M> {
 }
 
 impl<M> End<M> {
+    /// Whether the other end sends BFD to an address that this one does not accept.
+    fn ignores(&self, other: &Self) -> bool {
+        let Some((own, other)) = self.addresses.zip(other.addresses) else { return false };
+        matches!(own.accepts, BfdFilter::Only(address) if address != other.sends_to)
+    }
+
     /// Lets BFD report the state that [`Fabric::expect_turns`] announced.
     pub fn complete_turn(&mut self) {
         self.reported = self.coming;
@@ -180,9 +187,10 @@ impl<M: Copy + Ord> Fabric<M> {
     /// Starts a BFD transition at each end of a running switch whose state is outdated. Returns these ends.
     pub fn expect_turns(&mut self, runs: impl Fn(M) -> bool) -> Vec<Place<M>> {
         let expected = |end: &End<M>| {
-            let is_drained =
-                end.peer.and_then(|peer| self.ends.get(&peer)).is_some_and(|far| far.is_draining);
-            match (end.is_live, is_drained) {
+            let far = end.peer.and_then(|peer| self.ends.get(&peer));
+            let is_drained = far.is_some_and(|far| far.is_draining);
+            let is_ignored = far.is_some_and(|far| far.ignores(end) || end.ignores(far));
+            match (end.is_live && !is_ignored, is_drained) {
                 (true, false) => BfdState::Up,
                 (true, true) => BfdState::Drained,
                 (false, _) if end.was_up => BfdState::Down,
@@ -280,6 +288,7 @@ fn survey<M: Copy + Ord>(number: M, bridges: &Bridges, keys: Keys, ends: &mut BT
                 interval_ms: 100,
                 multiplier: 3,
                 is_draining: false,
+                addresses: None,
                 peer: None,
                 is_live: false,
                 reported: state,
@@ -307,6 +316,7 @@ fn survey<M: Copy + Ord>(number: M, bridges: &Bridges, keys: Keys, ends: &mut BT
                     },
                     interval_ms: interval.unwrap_or(100),
                     multiplier: interface.bfd.get("mult").and_then(|text| text.parse().ok()).unwrap_or(3),
+                    addresses: BfdAddresses::shown_by(&interface.bfd),
                     is_draining: interface.bfd.get("cpath_down").is_some_and(|value| value == "true"),
                     ..end(&interface.name, BfdState::Unknown)
                 };

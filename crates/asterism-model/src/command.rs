@@ -9,11 +9,11 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AdoptionSpec, Authentication, Caller, ClusterId, Datapath, Detection, Encapsulation, FeatureLevel,
-    Gateway, Guard, HostId, MemberChange, Name, NetworkId, NetworkState, NodeId, OvsdbEndpoint, PoolId,
-    PoolInventory, PoolLink, PoolReport, ReencryptedSecret, Refusal, Resilience, SealedSecret, SessionId,
-    SettingsChange, Shape, StoredToken, Timestamp, TopologyPlan, Transport, TransportName, Uplinks, Vni,
-    Wiring, XapiAccess, XapiUuid,
+    AdoptionSpec, Authentication, BfdSecret, Caller, ClusterId, Datapath, Detection, Encapsulation,
+    FeatureLevel, Gateway, Guard, HostId, MemberChange, Name, NetworkId, NetworkState, NodeId, OvsdbEndpoint,
+    PoolId, PoolInventory, PoolLink, PoolReport, ReencryptedSecret, Refusal, Resilience, SealedSecret,
+    SessionId, SettingsChange, Shape, StoredToken, Timestamp, TopologyPlan, Transport, TransportName,
+    Uplinks, Vni, Wiring, XapiAccess, XapiUuid,
     config::{Batch, NetworkIdentity},
     history::Report,
     network::is_default,
@@ -167,6 +167,10 @@ pub enum Operation {
         to: Timestamp,
     },
     ChangeSettings(SettingsChange),
+    /// Has no effect if the state has one already.
+    SetBfdSecret {
+        secret: BfdSecret,
+    },
     /// Enables the features of a newer version. Older replicas stop at this entry.
     RaiseLevel {
         level: FeatureLevel,

@@ -130,10 +130,12 @@ features! {
     4 as HISTORY, "a history of outages and VMs", |operation| matches!(operation, Operation::RecordHistory { .. });
     4, "a gateway to a VLAN", is_about_gateways;
     5 as POOL_LINKS, "BFD timing and events for links between pools", is_about_pool_links;
+    5 as SECRET_BFD, "BFD that guests can't forge", |operation| matches!(operation, Operation::SetBfdSecret { .. });
 
     // No operation needs the rest. An older leader would remove these settings from the hosts' tunnels.
     3 as GUESTS_BFD, "BFD between guests", |_| false;
     3 as GRE_OVER_IPV6, "GRE over IPv6 in the hosts' kernels", |_| false;
+    5 as MARKED_BFD, "a DSCP for BFD between pools", |_| false;
     // An older leader would release a network without restoring the plugin's keys.
     3 as HIDDEN_NETWORKS, "protection of adopted networks from Xen Orchestra's SDN controller", |_| false;
     // An older leader would replace a tunnel object that names another PIF than its VLAN.

@@ -15,6 +15,7 @@ pub mod apply;
 pub mod audit;
 pub mod backoff;
 pub mod backup;
+mod bfd_address;
 pub mod caller;
 pub mod clocks;
 pub mod command;
@@ -64,6 +65,7 @@ pub use address::{AddressError, HostPort, Machine};
 pub use adoption::{AdoptedNetwork, AdoptedPoolSpec, Adoption, AdoptionSpec};
 pub use audit::{AuditEntry, AuditResult};
 pub use backoff::Backoff;
+pub use bfd_address::{BfdAddress, BfdAddresses, BfdFilter, BfdSecret};
 pub use caller::{AccessRole, Caller};
 pub use command::{
     Command, DeletedNetwork, Effect, HostChange, HostRef, HostSpec, NetworkChange, NetworkSpec, Operation,

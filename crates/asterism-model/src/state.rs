@@ -9,9 +9,9 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AuditEntry, ClusterId, ClusterSettings, DeletedNetwork, Event, FeatureLevel, Host, HostId, HostRef,
-    Membership, Name, NetworkId, NodeId, Pool, PoolId, PrivateNetwork, Reply, RequestId, SealedSecret,
-    SessionId, StoredToken, Topology, history::History, network::is_default, session::Session,
+    AuditEntry, BfdSecret, ClusterId, ClusterSettings, DeletedNetwork, Event, FeatureLevel, Host, HostId,
+    HostRef, Membership, Name, NetworkId, NodeId, Pool, PoolId, PrivateNetwork, Reply, RequestId,
+    SealedSecret, SessionId, StoredToken, Topology, history::History, network::is_default, session::Session,
     shared::Shared,
 };
 
@@ -48,6 +48,8 @@ pub struct NetworkState {
     pub(crate) settings: ClusterSettings,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) tunnel_secret: Option<SealedSecret>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) bfd_secret: Option<BfdSecret>,
     pub(crate) clock: Timestamp,
     pub(crate) epoch: u64,
     pub(crate) epoch_holder: Option<NodeId>,

@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, net::IpAddr};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    CompactString, Datapath, Encapsulation, HostId, NetworkId, Protection, TargetVlan, TunnelKind, Vni,
-    XapiUuid,
+    BfdAddresses, CompactString, Datapath, Encapsulation, HostId, NetworkId, Protection, TargetVlan,
+    TunnelKind, Vni, XapiUuid,
     encryption::GUARD_MARK,
     text_map::{ColumnValue, Pair, TextMap},
 };
@@ -154,6 +154,9 @@ pub struct Tunnel {
     /// `options:out_key`, if it sends with another key than it receives.
     pub out_key: Option<Vni>,
     pub protection: Protection,
+    /// Whether the outer header gets the DSCP of the inner packet: CS6 for BFD, and a guest's own for its
+    /// packets. Open vSwitch can't mark BFD alone.
+    pub inherits_dscp: bool,
     /// `None` on a carrier, since the tunnels that it serves run BFD.
     pub bfd: Option<Bfd>,
 }
@@ -167,17 +170,8 @@ pub struct Bfd {
     pub multiplier: Option<u32>,
     /// `cpath_down`: tells the peer not to send frames over this tunnel, while the session stays up.
     pub is_drained: bool,
-    /// Whether its packets go to an address of their own (`bfd_remote_dst_mac`). Versions before
-    /// [`crate::FeatureLevel::GUESTS_BFD`] would take that away again.
-    pub has_address: bool,
+    pub addresses: BfdAddresses,
 }
-
-/// The destination address of a switch's BFD packets. Without this key, the switch would treat all BFD
-/// packets from a tunnel as its own, including those between routers in VMs. These would never connect, and
-/// each of their packets would take the tunnel down.
-const BFD_ADDRESS: &str = "00:23:20:00:00:01";
-/// The key for it.
-const ADDRESS: &str = "bfd_remote_dst_mac";
 
 /// The key of `Interface.bfd` that drains a tunnel.
 const CPATH_DOWN: &str = "cpath_down";
@@ -185,15 +179,14 @@ const CPATH_DOWN: &str = "cpath_down";
 impl Bfd {
     /// The content of `Interface.bfd`, ordered by key.
     fn pairs(&self) -> impl Iterator<Item = Pair<'_>> {
-        let pairs: [Option<Pair<'_>>; 6] = [
-            self.has_address.then_some((ADDRESS, &BFD_ADDRESS)),
+        let pairs: [Option<Pair<'_>>; 5] = [
             self.is_drained.then_some((CPATH_DOWN, &true)),
             Some(("enable", &true)),
             Some(("min_rx", &self.interval_ms)),
             Some(("min_tx", &self.interval_ms)),
             self.multiplier.as_ref().map(|multiplier| -> Pair<'_> { ("mult", multiplier) }),
         ];
-        pairs.into_iter().flatten()
+        self.addresses.pairs().into_iter().chain(pairs).flatten()
     }
 }
 
@@ -242,7 +235,7 @@ impl Tunnel {
             Protection::Carrier(secret) => [None, Some((SECRET_OPTION, secret)), None],
             Protection::Certified(peer) => [None, None, Some((CERTIFIED_OPTION, peer))],
         };
-        let pairs: [Option<Pair<'_>>; 7] = [
+        let pairs: [Option<Pair<'_>>; 8] = [
             mark,
             Some(("key", &self.key)),
             Some(("local_ip", &self.local_ip)),
@@ -250,10 +243,14 @@ impl Tunnel {
             secret,
             Some(("remote_ip", &self.remote_ip)),
             name,
+            self.inherits_dscp.then_some((DSCP_OPTION, &"inherit")),
         ];
         pairs.into_iter().flatten()
     }
 }
+
+/// See [`Tunnel::inherits_dscp`].
+pub const DSCP_OPTION: &str = "tos";
 
 /// The option that marks what a tunnel sends, BFD included (Open vSwitch 2.8 and later).
 pub const MARK_OPTION: &str = "egress_pkt_mark";

@@ -138,8 +138,14 @@ pub fn tunnel(network: u32, peer: u32) -> Tunnel {
         remote_ip: format!("10.0.1.{peer}").parse().unwrap(),
         key: Vni::new(network).unwrap(),
         protection: Protection::None,
-        bfd: Some(Bfd { interval_ms: 100, multiplier: None, is_drained: false, has_address: true }),
+        bfd: Some(Bfd {
+            interval_ms: 100,
+            multiplier: None,
+            is_drained: false,
+            addresses: asterism_model::BfdAddresses::PUBLIC,
+        }),
         out_key: None,
+        inherits_dscp: false,
     }
 }
 

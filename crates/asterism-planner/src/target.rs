@@ -136,6 +136,9 @@ impl<'a> Targets<'a> {
     ) -> impl Fn(HostId, PortRole, bool) -> Option<Tunnel> {
         let (transport, level) = (network.transport_of(host), self.members.state().level());
         let (budget, load) = (self.budget(), self.budget().host(host.id));
+        let addresses = self.members.state().bfd_addresses(network.id);
+        // IPsec would drop the packets that a preferred one has overtaken.
+        let marks_bfd = level >= FeatureLevel::MARKED_BFD && !network.is_encrypted;
         move |peer, role, is_drained| {
             let is_of_star = matches!(role, PortRole::Uplink | PortRole::Downlink);
             let class = if is_of_star { budget.class(network, [host.id, peer]) } else { BfdClass::Mesh };
@@ -159,11 +162,12 @@ impl<'a> Targets<'a> {
                 key,
                 out_key,
                 protection: if network.is_encrypted { Protection::Marked } else { Protection::None },
+                inherits_dscp: marks_bfd && peer.pool != host.pool,
                 bfd: Some(Bfd {
                     interval_ms,
                     multiplier: budget.multiplier([host.id, peer.id]),
                     is_drained,
-                    has_address: level >= FeatureLevel::GUESTS_BFD,
+                    addresses,
                 }),
             })
         }

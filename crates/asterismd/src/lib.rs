@@ -11,6 +11,7 @@ pub mod addresses;
 pub mod admin;
 pub mod agreement;
 pub mod backups;
+mod bfd_secret;
 mod busy;
 pub mod clock;
 pub mod config;

@@ -200,6 +200,7 @@ impl World {
     fn bootstrap(&mut self, rng: &mut Rng, pools: usize, hosts: Option<usize>) {
         self.commit_at_start(Operation::InitCluster { cluster: CLUSTER, name: name("lab") });
         self.commit_at_start(Operation::RaiseLevel { level: FeatureLevel::HIGHEST });
+        self.commit_at_start(Operation::SetBfdSecret { secret: asterism_model::BfdSecret([7; 16]) });
         for pool in 0..pools {
             let label = name(&format!("p{}", pool + 1));
             let first = self.machines.len();

@@ -143,6 +143,7 @@ pub fn operation_to_proto(operation: &Operation) -> Option<Message> {
         | Operation::ReportDivergence { .. }
         | Operation::CorrectClock { .. }
         | Operation::RaiseLevel { .. }
+        | Operation::SetBfdSecret { .. }
         | Operation::ResealSecrets { .. }
         | Operation::ChangeMembers(_)
         | Operation::RestoreState { .. }

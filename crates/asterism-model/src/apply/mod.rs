@@ -141,6 +141,10 @@ impl NetworkState {
             }
             Operation::CorrectClock { epoch, to } => self.correct_clock(*epoch, *to),
             Operation::ChangeSettings(change) => self.change_settings(*change),
+            Operation::SetBfdSecret { secret } => {
+                self.bfd_secret.get_or_insert(*secret);
+                Ok(Effect::Done)
+            }
             Operation::RaiseLevel { level } => self.raise_level(*level),
             Operation::ResealSecrets { key_id, secrets } => self.reseal_secrets(key_id, secrets),
             Operation::CreateNetwork(spec) => self.create_network(spec),

@@ -60,6 +60,7 @@ impl NetworkState {
         self.epoch_holder = None;
         // The level belongs to the current replicas, not to the backup.
         self.level = current.level;
+        self.bfd_secret = old.bfd_secret.or(current.bfd_secret);
         self.secrets_key = current.secrets_key;
         self.revision = current.revision.max(old.revision);
         self.membership = current.membership;

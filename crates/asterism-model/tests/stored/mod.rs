@@ -98,6 +98,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ("rename_network", "rename n1 n2"),
     ("limit_bfd", r#"json {"limit_bfd":{"host":7,"epoch":9,"min_ms":300}}"#),
     ("set_bfd_multiplier", r#"json {"set_bfd_multiplier":{"link":[1,2],"epoch":9,"multiplier":10}}"#),
+    ("set_bfd_secret", r#"json {"set_bfd_secret":{"secret":[7,7,7,7,7,7,7,7,7,7,7,7,7,7,7,7]}}"#),
     (
         "record_history_of_pools",
         r#"json {"record_history":{"epoch":1,"report":{"number":1,"begun":[],"ended":[{"unreachable":1},{"unseen":1},{"apart":[1,2]}],"of_outages":[],"of_vms":[]}}}"#,

@@ -24,8 +24,14 @@ fn tunnel() -> Tunnel {
         remote_ip: "fd00::2".parse().unwrap(),
         key: Vni::MAX,
         protection: Protection::None,
-        bfd: Some(Bfd { interval_ms: 100, multiplier: None, is_drained: false, has_address: true }),
+        bfd: Some(Bfd {
+            interval_ms: 100,
+            multiplier: None,
+            is_drained: false,
+            addresses: asterism_model::BfdAddresses::PUBLIC,
+        }),
         out_key: None,
+        inherits_dscp: false,
     }
 }
 

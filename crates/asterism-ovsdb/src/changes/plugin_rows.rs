@@ -3,7 +3,7 @@
 use asterism_model::{
     BridgeClaim, BridgeRelease, PortClaim, PortRelease, PortRemoval,
     adoption::{OLD_PLUGIN_PORT_KEYS, PLUGIN_NETWORK_KEY, TUNNEL_KEY},
-    target::NETWORK_KEY,
+    target::{DSCP_OPTION, NETWORK_KEY},
 };
 use serde_json::json;
 
@@ -151,7 +151,10 @@ impl Builder<'_> {
         let what = format!("interface {}", port.tunnel.name);
         let row = json!({ "bfd": ["map", []] });
         self.update(format!("changing {what}"), Table::Interface, port.interface, row);
-        let unmarking = json!([["external_ids", "delete", ["set", [NETWORK_KEY, TUNNEL_KEY]]]]);
+        let unmarking = json!([
+            ["external_ids", "delete", ["set", [NETWORK_KEY, TUNNEL_KEY]]],
+            ["options", "delete", ["set", [DSCP_OPTION]]]
+        ]);
         self.mutate(format!("unmarking {what}"), Table::Interface, port.interface, unmarking);
         Ok(())
     }

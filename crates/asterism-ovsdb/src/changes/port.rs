@@ -272,7 +272,14 @@ impl Builder<'_> {
         let name = &change.tunnel.name;
         self.belongs(change.interface, name, is_ours)?;
         self.check_interface(change.interface, name);
-        let row = Value::Object(self.tunnel_columns(&change.tunnel)?.into_iter().collect());
+        let mut columns = self.tunnel_columns(&change.tunnel)?;
+        // A tunnel of the plugin keeps its options if they suffice; otherwise the switch would rebuild it.
+        let adopted =
+            self.replica.row(Table::Interface, change.interface).filter(|row| row.text("name") != name);
+        if adopted.is_some_and(|row| change.tunnel.is_carried_by(&row.pairs("options").collect())) {
+            columns.remove("options");
+        }
+        let row = Value::Object(columns.into_iter().collect());
         self.update(format!("changing interface {name}"), Table::Interface, change.interface, row);
         Ok(())
     }

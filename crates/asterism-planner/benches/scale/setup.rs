@@ -35,6 +35,7 @@ pub fn add_networks(state: &mut NetworkState, count: usize, shape: Shape, resili
     let pools: String = (0..POOLS).map(|pool| format!(" p{pool}")).collect();
     if shape == Shape::Mesh {
         commit(state, Operation::RaiseLevel { level: FeatureLevel::HIGHEST });
+        commit(state, Operation::SetBfdSecret { secret: asterism_model::BfdSecret([7; 16]) });
     }
     for number in 0..count {
         run(state, &format!("network n{number}{pools} shape={shape} resilience={resilience}"));

@@ -38,6 +38,7 @@ impl Targets<'_> {
                 let name = tunnel_name(network, peer);
                 let tunnel = Tunnel {
                     out_key: None,
+                    inherits_dscp: false,
                     name: name.clone(),
                     peer,
                     kind: TunnelKind::of(encapsulation, local_ip, host.datapath, state.level()),

@@ -7,6 +7,7 @@ use asterism_model::{NetworkState, PrivateNetwork};
 use super::{
     Reconciler,
     base::Action,
+    bfd_addresses::follow_peers,
     bonds::{keep_members, keep_used},
     hosts::{Phase, Postponed, Stale, layouts},
     readdressing::keep_addresses,
@@ -41,12 +42,17 @@ impl Reconciler {
             let mut withheld = withholding.withhold(lanes, host, &mut target);
             let orders = bonds.orders(&picture, &target, &leaving);
             let steered = orders.drain(&mut target);
+            let changing_bfd = follow_peers(lanes, &picture, &mut target);
             withheld.extend(ipsec.add_carriers(lanes, &targets, &picture, &mut scope, &mut target));
 
             // The changes that lead there, without those that must wait.
             let mut found = diff_within(&scope, &target, &picture);
             let accepts_changes = |peer| lanes.accepts_changes(peer);
-            let readdressing = keep_addresses(state, accepts_changes, &picture, &leaving, &mut found.diff);
+            let mut readdressing =
+                keep_addresses(state, accepts_changes, &picture, &leaving, &mut found.diff);
+            for (network, peers) in changing_bfd {
+                readdressing.entry(network).or_default().extend(peers);
+            }
             bonds.change_diff(&picture, &orders, &mut found, now);
             if found.diff.is_empty() {
                 found.scope = Scope::none();

@@ -16,6 +16,7 @@
 //! | `loops` | withholds tunnels that might close a loop |
 //! | `ipsec` | carriers: repair and new keys |
 //! | `readdressing` | new addresses at both ends of a tunnel together |
+//! | `bfd_addresses` | a new address for BFD, while the session stays up |
 //! | `bonds` | why a bond moves |
 //! | `flush` | why a port is flushed |
 //! | `pools` | a lane for each XCP-ng pool |
@@ -25,6 +26,7 @@
 
 mod answers;
 mod base;
+mod bfd_addresses;
 mod bonds;
 mod compare;
 mod flush;

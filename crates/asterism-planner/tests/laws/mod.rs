@@ -2,6 +2,7 @@
 //!
 //! `PROPTEST_CASES` sets the number of cases. Earlier failures run first.
 
+mod bfd_addresses;
 mod cuts;
 mod diff;
 mod loop_guard;

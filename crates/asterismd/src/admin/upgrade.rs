@@ -6,6 +6,7 @@ use tracing::{info, warn};
 
 use super::propose::Proposer;
 use crate::{
+    bfd_secret,
     consensus::Consensus,
     status::{
         Statuses,
@@ -32,6 +33,7 @@ impl Upgrades {
         let before = self.consensus.state().level();
         let level = FeatureLevel::HIGHEST;
         self.proposer.commit(caller, Operation::RaiseLevel { level }).await?;
+        self.add_bfd_secret().await?;
         info!(%level, "feature level raised");
         Ok(v1::FinalizeUpgradeResponse {
             feature_level: level.number(),
@@ -53,7 +55,7 @@ impl Upgrades {
     pub async fn open_new_cluster(&self) -> Result<(), ApiError> {
         let (state, level) = (self.consensus.state(), FeatureLevel::HIGHEST);
         if state.revision() > 0 || state.level() == level {
-            return Ok(());
+            return self.add_bfd_secret().await;
         }
         let members = self.statuses.ask_members().await;
         let behind = behind(&members, highest(&members)).join("; ");
@@ -67,7 +69,13 @@ impl Upgrades {
             );
             return Ok(());
         }
-        self.consensus.propose(Operation::RaiseLevel { level }).await.map(drop)
+        self.consensus.propose(Operation::RaiseLevel { level }).await?;
+        self.add_bfd_secret().await
+    }
+
+    async fn add_bfd_secret(&self) -> Result<(), ApiError> {
+        let Some(operation) = bfd_secret::missing(&self.consensus.state()) else { return Ok(()) };
+        self.consensus.propose(operation).await.map(drop)
     }
 
     /// # Errors

@@ -109,6 +109,14 @@ pub async fn run(mut context: Context) {
 /// One leadership, from the claim of an epoch to its end.
 async fn lead(context: &mut Context) {
     let Some(epoch) = claim_epoch(context).await else { return };
+    // The last leader may have failed just after it raised the level.
+    let missing = crate::bfd_secret::missing(&context.replica.read_stale().state);
+    if let Some(operation) = missing
+        && let Err(error) =
+            context.replica.propose(operation, None, context.clock.wall(), PROPOSAL_DEADLINE).await
+    {
+        return debug!(%error, "no secret for BFD added");
+    }
     // Subscribe first: an entry that is applied after this read must wake the loop.
     let applied = context.replica.watch_applied();
     let view = context.replica.read_stale();

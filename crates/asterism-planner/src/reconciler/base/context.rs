@@ -41,7 +41,10 @@ impl Context {
         let before = std::mem::replace(&mut self.state, state);
         self.version = self.state.version();
         self.losses.forget_gone(&self.state);
-        if before.revision() == self.state.revision() && before.level() == self.state.level() {
+        if before.revision() == self.state.revision()
+            && before.level() == self.state.level()
+            && before.bfd_secret() == self.state.bfd_secret()
+        {
             return None;
         }
         let budget = Arc::new(Budget::of(&Participants::of(&self.state)));

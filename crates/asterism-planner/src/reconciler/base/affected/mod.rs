@@ -23,7 +23,9 @@ pub fn affected(
     let paced = budget_after.changed(budget_before).chain(budget_before.changed(budget_after));
     found.scopes.extend(paced.map(|host| (host, Scope::All)));
     budget_after.changed_sentinels(budget_before).for_each(|(host, network)| found.add(host, network));
-    if before.state().level() != after.state().level() {
+    if before.state().level() != after.state().level()
+        || before.state().bfd_secret() != after.state().bfd_secret()
+    {
         // A new feature may concern all rows.
         found.scopes.extend(after.state().hosts().keys().map(|host| (*host, Scope::All)));
     }

@@ -8,7 +8,7 @@ pub struct Postponed {
     pub withheld: Peers,
     /// Tunnels that the host should no longer have, and keeps until they are not used any more.
     pub leaving: Peers,
-    /// Tunnels that keep their addresses until their other ends can change too.
+    /// Tunnels that keep their addresses, or those of their BFD, until their other ends can change too.
     pub readdressing: Peers,
     /// The hosts for whose changes of uplink the rows differ from the target now.
     pub steered: Peers,

@@ -1,5 +1,7 @@
 //! Guests and other controllers on the same switches: neither disturbs the other.
 
+mod guests;
+
 use std::thread::sleep;
 use std::time::Duration;
 

@@ -152,7 +152,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
     }));
     let mut tasks = Tasks::default();
     tasks.add("leader", leading);
-    tasks.spawn("members", members::run(replica.clone(), clock.clone(), config.failover(), stopped.clone()));
+    tasks.spawn("members", members::run(replica.clone(), clock.clone(), stopped.clone()));
     let (kept, watch_kept) = watch::channel(BackupState::found(&config.snapshots));
     tasks.spawn("addresses", addresses::run(replica.clone(), config.advertise.clone(), stopped.clone()));
     tasks.spawn("time", timekeeping::run(replica.clone(), clock.clone(), stopped.clone()));

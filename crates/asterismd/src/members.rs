@@ -1,7 +1,5 @@
 //! Runs [`asterism_raft::membership`] with this replica and its clock.
 
-use std::time::Duration;
-
 use asterism_model::{MemberChange, NodeId, Operation};
 use asterism_raft::{
     Peer, Replica,
@@ -15,8 +13,8 @@ use crate::{clock::Clock, tasks::Ticks};
 /// More voters make every write slower, and tolerate no additional realistic failure.
 pub const MAX_VOTERS: usize = 7;
 
-/// Runs until `stopped`. `failover` is how long a voter may take to answer.
-pub async fn run(replica: Replica, clock: Clock, failover: Duration, stopped: watch::Receiver<bool>) {
+/// Runs until `stopped`.
+pub async fn run(replica: Replica, clock: Clock, stopped: watch::Receiver<bool>) {
     let participant = replica.participant().clone();
     if participant.status().members.is_empty() {
         let node = participant.node();

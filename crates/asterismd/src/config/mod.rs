@@ -262,11 +262,6 @@ impl Config {
         })
     }
 
-    /// How long it takes at most until another replica leads when the leader dies.
-    pub fn failover(&self) -> Duration {
-        self.timing.election_max * 2
-    }
-
     /// The configuration of consensus.
     pub fn replica(&self) -> ReplicaConfig {
         ReplicaConfig {

@@ -261,7 +261,8 @@ impl Lab {
         Ok(self.hosts.keys().copied().filter(|host| !role_holders.contains(host)).collect())
     }
 
-    /// What leaders have done inside pools so far. Unlike the roles, this shows a center that moved and returned.
+    /// What leaders have done inside pools so far. Unlike the roles, this shows a center that moved and
+    /// returned.
     ///
     /// # Errors
     /// When no replica answers.

@@ -1,4 +1,5 @@
-//! `asterism-lab site`: places the nodes of a running laboratory at sites, and changes the links between these.
+//! `asterism-lab site`: places the nodes of a running laboratory at sites, and changes the links between
+//! these.
 
 use anyhow::Result;
 use asterism_lab::{Lab, LinkQuality, Links};

@@ -144,8 +144,8 @@ impl Judge<'_> {
         self.state.pool_of(host).is_some_and(|pool| self.unreachable.contains(&pool))
     }
 
-    /// Drops the losses that other pools report of a host which still connects its own pool. Of an unreachable
-    /// pool there are no other reports.
+    /// Drops the losses that other pools report of a host which still connects its own pool. Of an
+    /// unreachable pool there are no other reports.
     fn discount_other_pools(&mut self) {
         let mut all = std::mem::take(&mut self.reports);
         for (host, reports) in all.iter_mut().filter(|(_, it)| it.lost > it.lost_inside) {

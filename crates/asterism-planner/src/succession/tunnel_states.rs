@@ -118,8 +118,8 @@ impl TunnelStates<'_> {
     }
 
     /// Whether a live star-center has had no path to the root for some time, while those of its standby were
-    /// stable. A link that fails, returns or loses packets does so for both, but not at the same moment. `Err`
-    /// contains the earliest time at which this will be the case.
+    /// stable. A link that fails, returns or loses packets does so for both, but not at the same moment.
+    /// `Err` contains the earliest time at which this will be the case.
     pub fn is_cut_off(&self, center: &Host, standby: &Host) -> Result<bool, Tick> {
         match self.cut_off_from(center, standby) {
             Some(from) if self.election.now < from => Err(from),
@@ -128,23 +128,13 @@ impl TunnelStates<'_> {
     }
 
     fn cut_off_from(&self, center: &Host, standby: &Host) -> Option<Tick> {
-        let (fabric, evidence, state) = (self.fabric(), self.election.evidence, self.members.state());
+        let (fabric, evidence) = (self.fabric(), self.election.evidence);
         let uplinks = fabric.uplinks(center);
         let lost = uplinks.iter().map(|uplink| evidence.lost_since(center.id, *uplink));
         let lost = lost.collect::<Option<Vec<Tick>>>()?.into_iter().max()?;
-        // The time from which the standby's path to this host proves that the link works.
-        let proven_from = |above: HostId| {
-            let up = evidence.joined_since(standby.id, above)?;
-            let tunnel = evidence.view(self.network.id, above).and_then(|view| view.evidence(standby.id));
-            let link = state.pool_link(standby.id, above);
-            let is_lossy =
-                standby.min_bfd_ms > 0 || link.and_then(|link| state.bfd_multiplier(link)).is_some();
-            let stable = tunnel.filter(|it| it.failures > 0).map_or(up, |_| up + timing::STABLE_TUNNEL);
-            Some(stable.max(up.max(lost) + timing::cut_off(is_lossy)))
-        };
         let above = fabric.uplinks(standby).into_iter();
         let above = above.filter(|it| *it != center.id && self.election.failure(*it).is_none());
-        let proven = Vec::from_iter(above.map(|above| (above, proven_from(above))));
+        let proven = Vec::from_iter(above.map(|above| (above, self.proven_from(standby, above, lost))));
         let first = proven.iter().filter_map(|(_, from)| *from).min()?;
         // If a path of the standby is down too, the other one may just have been lucky.
         let lucky = |above| {
@@ -153,5 +143,21 @@ impl TunnelStates<'_> {
         let proven = proven.into_iter().filter_map(|(above, from)| from.or_else(|| lucky(above))).max()?;
         let agreeing = uplinks.iter().filter_map(|uplink| evidence.hosts.get(uplink)?.agreeing_since).max();
         Some(proven.max(evidence.hosts.get(&center.id)?.lost_from(lost, agreeing, self.election.timeouts)))
+    }
+
+    /// The time from which a standby's path to a host above proves that the link has worked since its
+    /// center's paths were `lost`. `None` if that path is down.
+    fn proven_from(&self, standby: &Host, above: HostId, lost: Tick) -> Option<Tick> {
+        let (evidence, state) = (self.election.evidence, self.members.state());
+        let multiplier = state.pool_link(standby.id, above).and_then(|link| state.bfd_multiplier(link));
+        let wait = timing::cut_off(standby.min_bfd_ms > 0 || multiplier.is_some());
+        let by_path = evidence.joined_since(standby.id, above)?.max(lost) + wait;
+        // A path is up until its slowest tunnel has noticed a failure, so this network's tunnel counts too.
+        let by_tunnel =
+            |[near, far]: [HostId; 2]| match evidence.view(self.network.id, near)?.evidence(far)? {
+                end if end.is_down() => Some(self.election.now + wait),
+                end => (end.failures > 0).then(|| end.since + timing::STABLE_TUNNEL),
+            };
+        [[standby.id, above], [above, standby.id]].into_iter().filter_map(by_tunnel).chain([by_path]).max()
     }
 }

@@ -12,7 +12,7 @@ use asterism_planner::{
     timing,
     verify::{Kind, Severity},
 };
-use asterism_testkit::World;
+use asterism_testkit::{Delivery, World};
 
 const NETWORK: NetworkId = NetworkId(1);
 
@@ -22,6 +22,8 @@ struct Sites {
     tracker: OutageTracker,
     /// The outages with events: `+` begins one, `-` ends it.
     events: Vec<String>,
+    /// Hosts of which the leader hears nothing, not even the end of their sessions.
+    muted: Vec<HostId>,
     first_roles: Vec<(HostId, Option<HostId>)>,
 }
 
@@ -39,7 +41,13 @@ impl Sites {
         world.operate(&format!("network n{names} {options}"));
         world.settle();
         world.pass(Duration::from_secs(60));
-        Self { first_roles: roles(&world), world, tracker: OutageTracker::default(), events: Vec::new() }
+        Self {
+            first_roles: roles(&world),
+            world,
+            tracker: OutageTracker::default(),
+            events: Vec::new(),
+            muted: Vec::new(),
+        }
     }
 
     fn hosts(&self, pool: u32) -> Vec<HostId> {
@@ -52,6 +60,7 @@ impl Sites {
         for peer in state.hosts().keys().filter(|peer| state.pool_link(host, **peer).is_some()) {
             self.world.set_link_cut(host, *peer, is_cut);
         }
+        self.world.follow_bonds();
     }
 
     /// The center notices last, and returns last.
@@ -64,15 +73,12 @@ impl Sites {
 
     /// The sessions end one after the other, and show nothing until then.
     fn lose_site(&mut self, pool: u32) {
-        let hosts = self.hosts(pool);
-        let leader = self.world.leaders.len() - 1;
-        let sessions =
-            Vec::from_iter(self.world.leaders[leader].sessions.extract_if(.., |it, _| hosts.contains(it)));
+        self.muted = self.hosts(pool);
         self.cut_pool(pool, true);
+        self.muted.iter().for_each(|host| self.world.set_reachable(*host, false));
         self.pass(2500);
-        for (host, session) in sessions {
-            self.world.leaders[leader].sessions.insert(host, session);
-            self.world.set_reachable(host, false);
+        while !self.muted.is_empty() {
+            self.muted.remove(0);
             self.pass(500);
         }
         self.pass(20_000);
@@ -87,11 +93,18 @@ impl Sites {
 
     fn pass(&mut self, ms: u64) {
         for _ in 0..ms / 250 {
-            self.world.deliver_all();
+            self.deliver();
             self.record();
             self.world.pass(Duration::from_millis(250));
         }
-        self.world.deliver_all();
+        self.deliver();
+    }
+
+    fn deliver(&mut self) {
+        let is_heard = |next: &Delivery| !matches!(next, Delivery::Show(_, host) | Delivery::Lose(_, host) if self.muted.contains(host));
+        while let Some(next) = self.world.deliverable().into_iter().find(is_heard) {
+            self.world.deliver(next);
+        }
     }
 
     fn record(&mut self) {
@@ -152,6 +165,7 @@ fn roles(world: &World) -> Vec<(HostId, Option<HostId>)> {
 }
 
 /// Two pools, in each shape and size, and the pool that fails.
+#[expect(clippy::print_stdout, reason = "a failed test shows its case")]
 fn cases() -> impl Iterator<Item = (Sites, u32)> {
     let layouts = ["resilience=dual", "resilience=single", "shape=mesh"].into_iter();
     layouts.flat_map(|options| {

@@ -48,12 +48,12 @@ impl Stage {
     async fn initialise(&self) {
         let members = [(NodeId(1), "127.0.0.1:1".to_owned())].into();
         let replica = &self.metrics.replica;
-        replica.initialise(members, Duration::from_secs(20)).await.unwrap();
+        replica.initialise(members, std::time::Duration::from_secs(20)).await.unwrap();
         let cluster = Operation::InitCluster { cluster: ClusterId(7), name: "test".parse().unwrap() };
         let pool = Operation::AddPool { name: "p1".parse().unwrap() };
         for operation in [cluster, pool] {
             let now = self.metrics.clock.wall();
-            replica.propose(operation, None, now, Duration::from_secs(20)).await.unwrap();
+            replica.propose(operation, None, now, std::time::Duration::from_secs(20)).await.unwrap();
         }
         let leading = LeadingView {
             epoch: 1,

@@ -17,7 +17,7 @@ fn verdicts_at(given: &str, question: &str) -> String {
     for host in evidence.hosts.keys() {
         let verdict = match verdicts.of(*host) {
             Verdict::Able { since } => format!("able since {since}"),
-            verdict @ (Verdict::Doubtful(_) | Verdict::Dead(_)) => verdict.to_string(),
+            verdict @ (Verdict::Doubtful(_) | Verdict::Unreachable | Verdict::Dead(_)) => verdict.to_string(),
         };
         out += &format!("{host} {verdict}\n");
     }

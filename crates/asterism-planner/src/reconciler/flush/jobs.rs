@@ -60,6 +60,10 @@ pub fn of(
         |host, peer| Some(lanes.view(network, host)?.evidence(peer).filter(|it| it.is_down())?.since);
     let both_paths =
         |host, left| paths.outdated_ports(network, host, left, down_since).into_iter().map(flush);
+    let all_ports = |host| {
+        let peers = lanes.view(network, host).into_iter().flat_map(View::peers);
+        peers.map(move |peer| (host, Job::Flush(peer)))
+    };
     Some(match cause {
         Cause::UplinkChanged { host, left } => both_paths(host, left).collect(),
         Cause::TunnelReturned { above, below } => {
@@ -81,11 +85,12 @@ pub fn of(
                 state.networks().get(&network).into_iter().flat_map(|mesh| state.participants_of(mesh));
             hosts.filter(|peer| peer.id != host).map(|peer| (peer.id, Job::Flush(host))).collect()
         }
-        Cause::TemporaryVni(host, _) => {
-            let tunnels = lanes.picture(host).into_iter().flat_map(|picture| picture.tunnels().of(network));
-            tunnels.map(|tunnel| (host, Job::Flush(tunnel.peer))).collect()
-        }
+        Cause::TemporaryVni(host, _) => all_ports(host).collect(),
         Cause::Unreported { host, peer } => vec![(host, Job::Flush(peer))],
+        // The gateway has just been removed. Nothing is announced, but the hosts still need their flush.
+        Cause::NewPath if state.networks().get(&network).is_some_and(|it| it.gateway.is_none()) => {
+            lanes.hosts().into_iter().flat_map(all_ports).collect()
+        }
         Cause::NewPath | Cause::NewPathAgain => {
             let hosts = behind_gateway(state, network).into_iter();
             hosts

@@ -2,8 +2,8 @@
 //! pools that loses packets.
 //!
 //! Tunnels then fail and return, and each of these false alarms stops traffic for longer than its cause did.
-//! A host gets longer intervals, which lower its load. A link gets a higher multiplier, since longer intervals
-//! would lose the same share of packets. [`alarms`] decides which of them is to blame.
+//! A host gets longer intervals, which lower its load. A link gets a higher multiplier, since longer
+//! intervals would lose the same share of packets. [`alarms`] decides which of them is to blame.
 
 mod alarms;
 

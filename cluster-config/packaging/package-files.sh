@@ -81,7 +81,7 @@ asterismd_files() {
     install -m 0644 cluster-config/host/* "$doc/examples/host/"
     install -m 0644 cluster-config/README.md docs/{INSTALL,OPERATIONS,XCP-NG,ENCRYPTION,METRICS}.md "$doc/"
     install -m 0644 docs/{MESH,VMS,ROUTER,FILES,HTTP-API,WEB,XEN-ORCHESTRA}.md docs/{openapi.json,web.png} "$doc/"
-    install -m 0644 docs/{CERTIFICATES,CHANGES,FAILURES,GATEWAY,GLOSSARY}.md "$doc/"
+    install -m 0644 docs/{CERTIFICATES,CHANGES,FAILURES,GATEWAY,GLOSSARY,SITES}.md "$doc/"
 }
 
 # fail MESSAGE [EXIT_CODE]

@@ -9,27 +9,34 @@ use crate::output;
 
 /// Prints notes about a new pool.
 pub async fn on_pool(client: &mut Client, pool: &Name) {
-    let Ok(answer) = client.call(v1::ListPoolsRequest::default()).await else { return };
+    // A note about older pools is not worth a round trip to the leader.
+    let request = v1::ListPoolsRequest { consistency: v1::Consistency::Stale.into(), pool: None };
+    let Ok(answer) = client.call(request).await else { return };
     print_note(similar_name("pool", pool, answer.pools.iter().map(|pool| pool.name.as_str())));
 }
 
 /// Prints notes about a new or changed network.
 pub async fn on_network(client: &mut Client, network: &Name) {
-    let Ok(networks) = client.call(v1::ListNetworksRequest::default()).await else { return };
+    let (pools, hosts, found, networks) = tokio::join!(
+        client.call_beside(v1::ListPoolsRequest::default()),
+        client.call_beside(v1::ListHostsRequest::default()),
+        client.call_beside(v1::VerifyRequest { network: Some(network.to_string()) }),
+        client.call(v1::ListNetworksRequest::default()),
+    );
+    let Ok(networks) = networks else { return };
     print_note(similar_name(
         "network",
         network,
         networks.networks.iter().map(|network| network.name.as_str()),
     ));
-    let Ok(pools) = client.call(v1::ListPoolsRequest::default()).await else { return };
-    let Ok(hosts) = client.call(v1::ListHostsRequest::default()).await else { return };
+    let (Ok(pools), Ok(hosts)) = (pools, hosts) else { return };
     let with_hosts: BTreeSet<&str> =
         hosts.hosts.iter().filter_map(|host| Some(host.name.split_once('/')?.0)).collect();
     // XCP-ng pools get their hosts automatically.
     let is_static = |name: &str| pools.pools.iter().any(|pool| pool.name == name && pool.xapi.is_none());
     let own = networks.networks.iter().find(|it| it.name == network.as_str());
     if let Some(own) = own {
-        on_hosts(client, own).await;
+        on_hosts(own, found.unwrap_or_default());
     }
     for pool in own.iter().flat_map(|network| network.pools.keys()) {
         if is_static(pool) && !with_hosts.contains(pool.as_str()) {
@@ -42,11 +49,10 @@ pub async fn on_network(client: &mut Client, network: &Name) {
 }
 
 /// Reports hosts that are left out of the network, and VM ports whose frames are too large for it.
-async fn on_hosts(client: &mut Client, network: &v1::Network) {
+fn on_hosts(network: &v1::Network, found: v1::Verification) {
     let left_out = network.left_out.iter().map(|it| format!("{} is left out: {}", it.host, it.why));
     print_first_notes(left_out.collect());
-    let request = v1::VerifyRequest { network: Some(network.name.clone()) };
-    let Ok(found) = client.call(request).await else { return };
+
     let lost = found.problems.into_iter().filter(|problem| problem.kind() == v1::problem::Kind::FramesLost);
     print_first_notes(lost.map(|problem| problem.text).collect());
 }

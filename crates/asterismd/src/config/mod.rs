@@ -285,8 +285,8 @@ fn log(raw: &RawLog) -> anyhow::Result<LogConfig> {
 
 fn timing(raw: &RawRaft) -> anyhow::Result<Timing> {
     let default = Timing::default();
-    let timing = Timing {
-        is_adaptive: raw.election_timeout_min.is_none() && raw.election_timeout_max.is_none(),
+    let mut timing = Timing {
+        is_adaptive: true,
         heartbeat: duration("raft.heartbeat_interval", raw.heartbeat_interval.as_deref(), default.heartbeat)?,
         election_min: duration(
             "raft.election_timeout_min",
@@ -299,6 +299,7 @@ fn timing(raw: &RawRaft) -> anyhow::Result<Timing> {
             default.election_max,
         )?,
     };
+    timing.is_adaptive = Timing { heartbeat: default.heartbeat, ..timing } == default;
     if timing.election_min < timing.heartbeat * 2 {
         bail!(
             "raft.election_timeout_min: {:?} is less than two heartbeats of {:?}; expected three or more",

@@ -13,7 +13,7 @@ use serde_json::Value;
 use stories::{
     ADOPTED, AUDITED, CERTIFIED, CONVERTED, CORRECTED, DISTRUSTED, DIVERGED, ENCRYPTED, EXTENDED, HISTORY,
     MEMBERS, MOVES, OBSERVED, RAISED, REFUSED, REFUSED_ADOPTED, REFUSED_MEMBERS, REFUSED_MOVES,
-    REFUSED_UPDATES, REFUSED_XAPI, UNDONE, UPDATED, XAPI,
+    REFUSED_UPDATES, REFUSED_XAPI, SITES, UNDONE, UPDATED, XAPI,
 };
 
 /// A line of script for each kind of operation, each with all of its parts somewhere.
@@ -160,7 +160,12 @@ struct Kept {
     digest: &'static str,
 }
 
-const STATES: [Kept; 17] = [
+const STATES: [Kept; 18] = [
+    Kept {
+        file: "state_level_5.json",
+        history: || model::World::of(SITES).state,
+        digest: "421ec074085fc2353ec174a6a9d4dd14c410aedfa103865daf67ddf58b039d8b",
+    },
     Kept {
         file: "state_observed.json",
         history: || model::World::of(&[UNDONE, OBSERVED].concat()).state,

@@ -142,6 +142,22 @@ pub const DIVERGED: &str = "
     @2000 diverged c3 index=812
 ";
 
+/// What level 5 enables. A removed pool takes its links along.
+pub const SITES: &str = r#"
+    @1000 init lab id=42337
+    claim c1
+    level 5
+    pool p1
+    pool p2
+    pool p3
+    json {"set_bfd_secret":{"secret":[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16]}}
+    json {"set_bfd_multiplier":{"link":[1,2],"epoch":1,"multiplier":10}}
+    json {"set_bfd_multiplier":{"link":[1,3],"epoch":1,"multiplier":30}}
+    json {"set_bfd_multiplier":{"link":[2,3],"epoch":1,"multiplier":10}}
+    json {"set_bfd_multiplier":{"link":[2,3],"epoch":1,"multiplier":null}}
+    remove-pool p3
+"#;
+
 /// What level 2 enables.
 pub const RAISED: &str = "
     @1000 init lab id=42337

@@ -17,6 +17,6 @@ fn old_versions_are_reported_with_their_missing_features() {
     assert_eq!(OvsVersion(2, 13).shortcomings(), None);
     assert_eq!(OvsVersion(2, 12).shortcomings().unwrap(), "older than 2.13: not tested");
     let oldest = OvsVersion(2, 5).shortcomings().unwrap();
-    let missing = ["no meshes", "no encrypted networks", "no GRE over IPv6", "planned moves", "not tested"];
+    let missing = ["no meshes", "no encrypted networks", "no GRE over IPv6", "not tested"];
     assert!(missing.iter().all(|what| oldest.contains(what)), "{oldest}");
 }

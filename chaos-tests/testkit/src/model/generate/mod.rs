@@ -352,7 +352,6 @@ pub fn operation() -> impl Strategy<Value = Operation> {
             let secret = SealedSecret { key: "01234567".to_owned(), sealed: format!("{id:032x}") };
             Operation::TurnTunnelKeys { secret, is_first }
         }),
-        1 => any::<[u8; 16]>().prop_map(|bytes| Operation::SetBfdSecret { secret: asterism_model::BfdSecret(bytes) }),
         3 => (1..=FeatureLevel::HIGHEST.number())
             .prop_map(|level| Operation::RaiseLevel { level: level.try_into().unwrap() }),
         3 => (0..3_u32).prop_map(|key| Operation::ResealSecrets { key_id: key.to_string(), secrets: Vec::new() }),

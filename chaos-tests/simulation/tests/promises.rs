@@ -31,7 +31,7 @@ fn assert_kept_with_few_vms(seed: u64, plan: Vec<Fault>) {
 #[test]
 fn these_seeds_keep_every_promise_and_every_fault_happens() {
     let mut tally = Tally::default();
-    for seed in 1..=30 {
+    for seed in (1..=30).chain([79]) {
         let report = run(seed, &Options::default());
         assert_kept(&report);
         tally.merge(&report.tally);
@@ -147,6 +147,15 @@ fn trouble_between_pools_stays_between_pools() {
     let reports = Vec::from_iter((1..=8).map(|seed| run(seed, &options)));
     reports.iter().for_each(assert_kept);
     assert!(reports.iter().any(|report| report.tally.counts.contains_key("runs with faults of sites alone")));
+}
+
+/// A gateway is removed just after a switch. The leader has old reports of a site. A center is removed while
+/// its site is apart.
+#[test]
+fn seeds_with_sites_that_failed_once_keep_every_promise() {
+    for seed in [1798707416961962, 1798708088837345, 1798710608448344] {
+        assert_kept(&run(seed, &Options::default()));
+    }
 }
 
 #[test]

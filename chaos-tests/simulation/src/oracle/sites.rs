@@ -3,7 +3,7 @@
 //! Other faults and operators have the same effects. So this is checked only in runs without other faults,
 //! whose operators stop early, and only if the cluster has converged before the first fault.
 
-use asterism_model::NetworkState;
+use asterism_model::{Cause, NetworkState};
 
 use crate::sim::{Time, world::World};
 
@@ -36,7 +36,8 @@ pub fn undisturbed(before: &NetworkState, after: &NetworkState) -> Result<(), St
                 continue;
             };
             // A preferred host takes over after some seconds, also in a converged cluster.
-            let is_planned = old.next.or(new.next).is_some();
+            let is_planned = old.next.or(new.next).is_some()
+                || old.center != new.center && new.center.cause == Cause::Preferred;
             if !is_planned && (old.center.holder, old.standby) != (new.center.holder, new.standby) {
                 return Err(format!("{network} changed its star in {pool}: {old:?} to {new:?}"));
             }

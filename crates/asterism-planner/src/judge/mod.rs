@@ -96,17 +96,16 @@ impl Judge<'_> {
     /// reports it as up after a while has sent nothing since: its switch is dead, or the host is dead and its
     /// session has not ended yet.
     fn find_stale(&mut self) {
-        for (host, its) in self.evidence.hosts.iter().filter(|(_, its)| its.answers()) {
-            let lost = its.paths.iter().filter_map(|(peer, path)| match path {
-                Path::Up { .. } => self.evidence.hosts.get(peer).filter(|far| far.answers())?.paths.get(host),
-                Path::Down { .. } | Path::Pending { .. } => None,
-            });
-            let first = lost
-                .filter_map(|path| match path {
-                    Path::Down { since } => Some(*since),
-                    Path::Up { .. } | Path::Pending { .. } => None,
-                })
-                .min();
+        for (host, its) in &self.evidence.hosts {
+            let SessionEvidence::Up { since: connected } = its.session else { continue };
+            // A tunnel that returns is up at one end first, so the contradiction must last.
+            let contradicted = |(peer, path): (&HostId, &Path)| {
+                let Path::Up { since: up } = *path else { return None };
+                let far = self.evidence.hosts.get(peer).filter(|far| far.answers())?;
+                let Path::Down { since } = *far.paths.get(host)? else { return None };
+                Some(since.max(connected).max(up))
+            };
+            let first = its.paths.iter().filter_map(contradicted).min();
             if first.is_some_and(|since| self.has_passed(since + self.timeouts.death)) {
                 self.stale.insert(*host);
             }
@@ -203,9 +202,11 @@ impl Judge<'_> {
     /// Combines the reports of two hosts that answer.
     fn merge(&mut self, one: Path, other: Path) -> Option<HostPath> {
         Some(match (one, other) {
-            (Path::Down { since }, Path::Down { since: later }) => HostPath::Lost { since: since.max(later) },
-            (Path::Down { since }, Path::Up { .. } | Path::Pending { .. })
-            | (Path::Up { .. } | Path::Pending { .. }, Path::Down { since }) => HostPath::Lost { since },
+            (Path::Down { since }, Path::Down { since: later } | Path::Up { since: later })
+            | (Path::Up { since }, Path::Down { since: later }) => HostPath::Lost { since: since.max(later) },
+            (Path::Down { since }, Path::Pending { .. }) | (Path::Pending { .. }, Path::Down { since }) => {
+                HostPath::Lost { since }
+            }
             (Path::Up { since }, Path::Up { since: later }) => HostPath::Up { since: since.max(later) },
             (Path::Up { since }, Path::Pending { .. }) | (Path::Pending { .. }, Path::Up { since }) => {
                 HostPath::Up { since }

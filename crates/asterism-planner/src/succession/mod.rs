@@ -44,6 +44,7 @@
 //! cancelled and starts again.
 
 mod conversion;
+mod cut_off;
 mod gateway;
 mod inheritance;
 mod pool_center;

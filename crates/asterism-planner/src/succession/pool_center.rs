@@ -2,7 +2,7 @@
 
 use asterism_model::{Cause, Choice, Host, HostId, NextPool, PoolId, PoolLink, Shape, Timestamp, Topology};
 
-use super::{Step, Succession};
+use super::{Step, Succession, cut_off::latest};
 use crate::{
     Finding, Tick, Verdict,
     finding::{Motion, Wait},
@@ -85,7 +85,7 @@ impl Succession<'_> {
             let lost = seen(pool)?.lost_from(since, seen(other)?.agreeing_since, self.election.timeouts);
             Some(lost.max(since + timing::cut_off(state.bfd_multiplier(link).is_some())))
         };
-        let last = self.able_others(pool).map(from).collect::<Option<Vec<Tick>>>()?.into_iter().max();
+        let last = latest(self.able_others(pool).map(from));
         last.filter(|_| self.able_others(pool).any(|other| self.may_connect(other)))
     }
 

@@ -61,17 +61,13 @@ impl Succession<'_> {
         let standby = star
             .standby
             .filter(|standby| tunnel_states.may_be_cut_off(center.id) && self.works(*standby, pool));
-        match tunnel_states.is_cut_off(center, self.host(standby?)?) {
-            Ok(true) => Some(Failure {
-                cause: Cause::CutOff,
-                evidence: Some("its paths to the root are down, while its standby's are not".into()),
-            }),
-            Ok(false) => None,
-            Err(at) => {
-                step.look_again(at);
-                None
-            }
+        let from = tunnel_states.cut_off_from(center, self.host(standby?)?)?;
+        if self.election.now < from {
+            step.look_again(from);
+            return None;
         }
+        let evidence = Some("its paths to the root are down, while its standby's are not".into());
+        Some(Failure { cause: Cause::CutOff, evidence })
     }
 
     /// Replaces the center at once by its standby, which the switches already use.

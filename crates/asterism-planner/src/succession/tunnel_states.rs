@@ -5,7 +5,7 @@
 
 use asterism_model::{BfdState, Host, HostId, PrivateNetwork, Topology, Uplinks};
 
-use crate::{Tick, elect::Election, links::Fabric, participants::Participants, timing};
+use crate::{elect::Election, links::Fabric, participants::Participants};
 
 /// The tunnels of one network.
 pub(super) struct TunnelStates<'a> {
@@ -16,7 +16,7 @@ pub(super) struct TunnelStates<'a> {
 }
 
 impl TunnelStates<'_> {
-    fn fabric(&self) -> Fabric<'_> {
+    pub fn fabric(&self) -> Fabric<'_> {
         Fabric::with(self.members, self.network, self.topology)
     }
 
@@ -104,60 +104,5 @@ impl TunnelStates<'_> {
             }
         }
         None
-    }
-
-    /// Whether a star-center has lost any host that connects the pools. A quick test before
-    /// [`Self::is_cut_off`].
-    pub fn may_be_cut_off(&self, center: HostId) -> bool {
-        let Topology { pool_center, next_pool, stars, .. } = self.topology;
-        let pools = pool_center.iter().map(|choice| choice.holder).chain(next_pool.map(|next| next.pool));
-        pools
-            .filter_map(|pool| stars.get(&pool))
-            .flat_map(|star| star.standby.into_iter().chain([star.center.holder]))
-            .any(|head| self.election.evidence.lost_since(center, head).is_some())
-    }
-
-    /// Whether a live star-center has had no path to the root for some time, while those of its standby were
-    /// stable. A link that fails, returns or loses packets does so for both, but not at the same moment.
-    /// `Err` contains the earliest time at which this will be the case.
-    pub fn is_cut_off(&self, center: &Host, standby: &Host) -> Result<bool, Tick> {
-        match self.cut_off_from(center, standby) {
-            Some(from) if self.election.now < from => Err(from),
-            from => Ok(from.is_some()),
-        }
-    }
-
-    fn cut_off_from(&self, center: &Host, standby: &Host) -> Option<Tick> {
-        let (fabric, evidence) = (self.fabric(), self.election.evidence);
-        let uplinks = fabric.uplinks(center);
-        let lost = uplinks.iter().map(|uplink| evidence.lost_since(center.id, *uplink));
-        let lost = lost.collect::<Option<Vec<Tick>>>()?.into_iter().max()?;
-        let above = fabric.uplinks(standby).into_iter();
-        let above = above.filter(|it| *it != center.id && self.election.failure(*it).is_none());
-        let proven = Vec::from_iter(above.map(|above| (above, self.proven_from(standby, above, lost))));
-        let first = proven.iter().filter_map(|(_, from)| *from).min()?;
-        // If a path of the standby is down too, the other one may just have been lucky.
-        let lucky = |above| {
-            evidence.lost_since(standby.id, above).map(|since| since.max(first) + timing::STABLE_TUNNEL)
-        };
-        let proven = proven.into_iter().filter_map(|(above, from)| from.or_else(|| lucky(above))).max()?;
-        let agreeing = uplinks.iter().filter_map(|uplink| evidence.hosts.get(uplink)?.agreeing_since).max();
-        Some(proven.max(evidence.hosts.get(&center.id)?.lost_from(lost, agreeing, self.election.timeouts)))
-    }
-
-    /// The time from which a standby's path to a host above proves that the link has worked since its
-    /// center's paths were `lost`. `None` if that path is down.
-    fn proven_from(&self, standby: &Host, above: HostId, lost: Tick) -> Option<Tick> {
-        let (evidence, state) = (self.election.evidence, self.members.state());
-        let multiplier = state.pool_link(standby.id, above).and_then(|link| state.bfd_multiplier(link));
-        let wait = timing::cut_off(standby.min_bfd_ms > 0 || multiplier.is_some());
-        let by_path = evidence.joined_since(standby.id, above)?.max(lost) + wait;
-        // A path is up until its slowest tunnel has noticed a failure, so this network's tunnel counts too.
-        let by_tunnel =
-            |[near, far]: [HostId; 2]| match evidence.view(self.network.id, near)?.evidence(far)? {
-                end if end.is_down() => Some(self.election.now + wait),
-                end => (end.failures > 0).then(|| end.since + timing::STABLE_TUNNEL),
-            };
-        [[standby.id, above], [above, standby.id]].into_iter().filter_map(by_tunnel).chain([by_path]).max()
     }
 }

@@ -55,7 +55,13 @@ pub fn of(
         Due::WhenReported { down_since } => down_since,
         Due::At(_) | Due::Done => return None,
     };
-    let flush = |(host, peer)| (host, Job::Flush(peer));
+    // A bond without a working member keeps its addresses, also after its last active one is removed.
+    let other_member = |host, peer| {
+        paths.uplink(network, host).filter(|last| last.peer == Some(peer))?;
+        let view = lanes.view(network, host).filter(|view| view.link(peer).is_none())?;
+        view.members(view.uplink()?.1).next()
+    };
+    let flush = |(host, peer)| (host, Job::Flush(other_member(host, peer).unwrap_or(peer)));
     let down_since =
         |host, peer| Some(lanes.view(network, host)?.evidence(peer).filter(|it| it.is_down())?.since);
     let both_paths =
@@ -65,7 +71,14 @@ pub fn of(
         peers.map(move |peer| (host, Job::Flush(peer)))
     };
     Some(match cause {
-        Cause::UplinkChanged { host, left } => both_paths(host, left).collect(),
+        Cause::UplinkChanged { host, left } => {
+            // A move of the pool-center drains two uplinks. A bond may use the second too briefly to report
+            // it.
+            let is_moving = state.topologies().get(&network).is_some_and(|it| it.next_pool.is_some());
+            let tunnels = lanes.view(network, host).filter(|_| is_moving).into_iter().flat_map(View::tunnels);
+            let drained = tunnels.filter(|it| it.state == BfdState::Drained).map(|it| Some(it.peer));
+            drained.chain([left]).flat_map(|left| both_paths(host, left)).collect()
+        }
         Cause::TunnelReturned { above, below } => {
             let peers = outdated_peers(lanes, paths, network, above, below, time)?;
             let mut jobs = Vec::from_iter(peers.into_iter().map(|peer| (above, Job::Flush(peer))));

@@ -95,7 +95,21 @@ impl Paths {
             let was_down = down_since(upper, former).is_some_and(|it| it + timing::RELEARNING <= last.since);
             (former != lower && !was_down).then_some((upper, former))
         });
-        downlinks.chain(uplinks).chain(former_uplinks).collect()
+        // A bond on the old path that has switched meanwhile has announced these VMs to their own hosts.
+        let has_announced = |(upper, _): (HostId, HostId)| {
+            let above = self.uplink(network, upper).filter(|it| it.is_bond && it.before.is_some());
+            above.is_some_and(|above| above.since + timing::RELEARNING >= last.since)
+        };
+        let below = downlinks.clone().any(has_announced).then(|| self.uplinks_below(network, host));
+        downlinks.chain(uplinks).chain(former_uplinks).chain(below.into_iter().flatten()).collect()
+    }
+
+    /// The uplinks of a host, and of all hosts whose path leads through it.
+    fn uplinks_below(&self, network: NetworkId, top: HostId) -> impl Iterator<Item = (HostId, HostId)> {
+        self.0.get(&network).into_iter().flatten().filter_map(move |(host, last)| {
+            let hops = self.hops(network, *host, last.peer);
+            hops.first().copied().filter(|_| hops.iter().any(|(lower, _)| *lower == top))
+        })
     }
 
     /// The ports at both ends of a tunnel, and of each hop from there to the root. There are none if the

@@ -37,6 +37,7 @@ pub fn undisturbed(before: &NetworkState, after: &NetworkState) -> Result<(), St
             };
             // A preferred host takes over after some seconds, also in a converged cluster.
             let is_planned = old.next.or(new.next).is_some()
+                || old.drained.is_some()
                 || old.center != new.center && new.center.cause == Cause::Preferred;
             if !is_planned && (old.center.holder, old.standby) != (new.center.holder, new.standby) {
                 return Err(format!("{network} changed its star in {pool}: {old:?} to {new:?}"));

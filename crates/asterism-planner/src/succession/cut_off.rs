@@ -57,7 +57,7 @@ impl TunnelStates<'_> {
         // A path is up until its slowest tunnel has noticed a failure, so this network's tunnel counts too.
         let by_tunnel =
             |[near, far]: [HostId; 2]| match evidence.view(self.network.id, near)?.evidence(far)? {
-                end if end.is_down() => Some(self.election.now + wait),
+                end if !end.lives() => Some(self.election.now + wait),
                 end => (end.failures > 0).then(|| end.since + timing::STABLE_TUNNEL),
             };
         [[standby.id, uplink], [uplink, standby.id]].into_iter().filter_map(by_tunnel).chain([by_path]).max()

@@ -44,12 +44,16 @@ impl<T: Transport> Participant<T> {
     pub async fn append(
         &self,
         from: NodeId,
-        message: AppendEntriesRequest<TypesOf<T>>,
+        mut message: AppendEntriesRequest<TypesOf<T>>,
     ) -> Result<Appended, Misdirected> {
         self.local_node.examine_entries(from, metrics(&self.raft).current_term, &message).map_err(stopped)?;
         self.follow_gate();
         self.local_node.require_clearance()?;
         let last = message.last_log_id();
+        // openraft remembers a commit beyond this log. If a reverted majority then elects a leader without
+        // these entries, it would skip them as applied.
+        let may_fit = message.prev_log_id <= self.local_node.log.bounds().last;
+        message.leader_commit = message.leader_commit.min(last).filter(|_| may_fit);
         let answer = self.raft.append_entries(message).await.map_err(stopped)?.into();
         self.local_node.note_entries(from, last, answer);
         self.follow_gate();

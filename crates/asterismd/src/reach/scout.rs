@@ -76,24 +76,34 @@ impl Scout {
 
     /// The leader is surveyed too: its sessions may be older than a firewall rule or a host's new CA.
     async fn survey(&self) {
-        let mut surveys: BTreeMap<NodeId, Survey> = BTreeMap::new();
+        // With the time at which each controller has started.
+        let mut surveys: BTreeMap<NodeId, (Option<u64>, Survey)> = BTreeMap::new();
         loop {
             sleep(Survey::PACE).await;
             let (state, clock) = (self.consensus.state(), &self.consensus.clock);
             let connected = &self.select(reach::targets(&state), |has| has == Some(true));
             let rounds = self.consensus.status().members.into_iter().map(|member| {
-                let mut survey = surveys.remove(&member.peer.node).unwrap_or_default();
+                let known = surveys.remove(&member.peer.node);
                 async move {
+                    // A restart may have changed its files.
+                    let started = if connected.is_empty() { None } else { self.start_of(&member.peer).await };
+                    let (_, mut survey) = known.filter(|(at, _)| *at == started).unwrap_or_default();
                     let targets = survey.next_round(connected, clock.tick());
                     if !targets.is_empty() {
                         survey.record(self.ask(&member.peer, &targets).await.map(results), clock.tick());
                     }
-                    (member.peer.node, survey)
+                    (member.peer.node, (started, survey))
                 }
             });
             surveys = join_all(rounds).await.into_iter().collect();
-            self.publish(surveys.iter().flat_map(|(node, it)| summarize(&state, *node, it)).collect());
+            self.publish(surveys.iter().flat_map(|(node, (_, it))| summarize(&state, *node, it)).collect());
         }
+    }
+
+    /// `None` for this controller, and for one that does not answer.
+    async fn start_of(&self, peer: &Peer) -> Option<u64> {
+        let other = Some(peer).filter(|peer| peer.node != self.consensus.node)?;
+        Some(self.statuses.ask(other).await.ok()?.started_at_ms)
     }
 
     fn publish(&self, unreached: Vec<v1::Unreached>) {

@@ -1,7 +1,7 @@
 //! Decides whether a live star-center has lost its paths to the root while the link between the pools works.
 //!
-//! Only its standby's paths can show that. A link that fails, returns or loses packets does so for both hosts,
-//! but not at the same moment. So those paths must be stable for some time, in current reports.
+//! Only its standby's paths can show that. A link that fails, returns or loses packets does so for both
+//! hosts, but not at the same moment. So those paths must be stable for some time, in current reports.
 
 use asterism_model::{Host, HostId, Topology};
 

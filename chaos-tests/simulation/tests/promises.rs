@@ -31,7 +31,8 @@ fn assert_kept_with_few_vms(seed: u64, plan: Vec<Fault>) {
 #[test]
 fn these_seeds_keep_every_promise_and_every_fault_happens() {
     let mut tally = Tally::default();
-    for seed in (1..=30).chain([79]) {
+    // The last two have rare faults that the others lack.
+    for seed in (1..=30).chain([49, 79]) {
         let report = run(seed, &Options::default());
         assert_kept(&report);
         tally.merge(&report.tally);

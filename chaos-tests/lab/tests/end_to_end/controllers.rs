@@ -82,15 +82,13 @@ fn external_a_controller_without_its_files_is_named_before_it_leads_and_does_not
             lab.controller_mut(3)?.start()
         };
         restart_with(&mut lab, complete.split_once("[ovsdb.tls]").unwrap().0)?;
-        for lacking in [
-            "host p1/h1 and 1 more: this controller has no certificate",
-            "pool p1: this controller has no cluster key",
+        // The pool may list either host first.
+        for text in [
+            "controller 3: as leader it could not connect to host p1/h",
+            " and 1 more: this controller has no certificate",
+            "controller 3: as leader it could not connect to pool p1: this controller has no cluster key",
         ] {
-            wait_for_text(
-                &lab,
-                "doctor",
-                &format!("controller 3: as leader it could not connect to {lacking}"),
-            )?;
+            wait_for_text(&lab, "doctor", text)?;
         }
         wait_for_output(&lab, "leader transfer 3", 0, "")?;
         wait::until("another controller leads", PATIENCE, || match lab.wait_for_leader(PATIENCE)? {

@@ -183,7 +183,10 @@ impl Caller {
         if known.is_none_or(|known| known.label != label) {
             self.call("network.set_name_label", vec![json!(network.0), json!(label)]).await?;
         }
-        if let Some(description) = description {
+        // An old picture may ask again to clear our text, after a user has written another.
+        let is_cleared = description == Some("")
+            && self.other_config(network).await?.is_some_and(|keys| !keys.contains_key(DESCRIBED_KEY));
+        if let Some(description) = description.filter(|_| !is_cleared) {
             // The mark is there for as long as our text, so the next leader can clear it.
             if !known.is_some_and(|known| known.other_config.contains_key(DESCRIBED_KEY)) {
                 self.add_key(network, DESCRIBED_KEY, "true").await?;

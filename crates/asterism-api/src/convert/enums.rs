@@ -1,8 +1,8 @@
 //! Enums that both sides have: variant for variant, with `UNSPECIFIED` on the wire alone.
 
 use asterism_model::{
-    Authentication, Cause, Datapath, Detection, DrainExtent, Encapsulation, Mode, Rank, Resilience, Uplinks,
-    config::ShapeConfig as Shape, pool::Standing,
+    Authentication, Cause, Datapath, Detection, DrainExtent, Encapsulation, Mode, Rank, Resilience,
+    TunnelMode, Uplinks, config::ShapeConfig as Shape, pool::Standing,
 };
 use serde::Serialize;
 use serde_json::json;
@@ -65,4 +65,5 @@ mirror!(Rank { Root, RootStandby, NextRoot, NextRootStandby, StarCenter, Standby
 mirror!(Resilience { Single, Dual });
 mirror!(Shape { Stars, Mesh });
 mirror!(Standing { Enabled, Disabled, Leaving });
+mirror!(TunnelMode { Own, Shared });
 mirror!(Uplinks { Several, One });

@@ -16,6 +16,7 @@ mod receipt;
 mod role;
 mod settings;
 mod shape;
+mod sharing;
 #[cfg(test)]
 mod tests;
 mod topology;
@@ -34,6 +35,7 @@ pub use operation::{operation_from_request, operation_to_proto, request_id_from_
 pub use receipt::{effect_of, receipt};
 pub use settings::{secrets, settings};
 pub use shape::conversion;
+pub use sharing::Sharers;
 pub use topology::topology;
 pub use xapi::{AccessRequest, TrustRequest, WholeAccess, access_from_proto};
 

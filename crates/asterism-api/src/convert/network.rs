@@ -8,6 +8,7 @@ use asterism_model::{
 
 use super::{
     FieldError, bytes_of_packet, enums::known, gateway, parse, parse_map, parse_name, parse_optional, shape,
+    sharing,
 };
 use crate::{ApiError, v1};
 
@@ -21,6 +22,7 @@ pub(super) fn spec_from_proto(message: &v1::CreateNetwork) -> Result<NetworkSpec
         vni: message.vni.map(vni_from_proto).transpose()?,
         resilience: known::<v1::Resilience>("resilience", message.resilience)?.unwrap_or_default(),
         detection: known::<v1::Detection>("detection", message.detection)?.unwrap_or_default(),
+        tunnels: known::<v1::TunnelMode>("tunnels", message.tunnels)?,
         shape: shape::from_proto(message.shape)?.unwrap_or_default(),
         pools: parse_map("pools", &message.pools, attachment_from_proto)?,
         preferred_pool: parse_optional("preferred_pool", message.preferred_pool.as_ref())?,
@@ -43,6 +45,7 @@ pub fn spec_to_proto(spec: &NetworkSpec) -> v1::CreateNetwork {
         preferred_pool: spec.preferred_pool.as_ref().map(Name::to_string),
         gateway: spec.gateway.as_ref().map(gateway::to_proto),
         detection: v1::Detection::from(spec.detection).into(),
+        tunnels: sharing::to_proto(spec.tunnels),
         shape: shape::to_proto(spec.shape),
         is_encrypted: spec.is_encrypted,
         authentication: v1::Authentication::from(spec.authentication).into(),
@@ -59,6 +62,7 @@ pub(super) fn change_from_proto(message: &v1::UpdateNetwork) -> Result<NetworkCh
         detection: known::<v1::Detection>("detection", message.detection)?,
         is_encrypted: message.is_encrypted,
         authentication: known::<v1::Authentication>("authentication", message.authentication)?,
+        tunnels: known::<v1::TunnelMode>("tunnels", message.tunnels)?,
         shape: shape::from_proto(message.shape)?,
         set_pools: parse_map("set_pools", &message.set_pools, attachment_from_proto)?,
         remove_pools: remove_pools
@@ -89,6 +93,7 @@ pub fn change_to_proto(network: &Name, change: &NetworkChange) -> v1::UpdateNetw
             .collect(),
         prefer_pool: change.prefer_pool.as_ref().map(|pool| preference_to_proto(pool.as_ref())),
         detection: change.detection.map_or(v1::Detection::Unspecified, v1::Detection::from).into(),
+        tunnels: sharing::to_proto(change.tunnels),
         shape: change.shape.map(shape::to_proto).unwrap_or_default(),
         is_encrypted: change.is_encrypted,
         gateway: change.gateway.as_ref().and_then(Option::as_ref).map(gateway::to_proto),
@@ -135,9 +140,9 @@ fn preference_to_proto(name: Option<&Name>) -> v1::Preference {
     v1::Preference { name: name.map(Name::to_string) }
 }
 
-/// A network as the state has it, without the leader's status.
+/// A network as the state has it, without the leader's status and what [`super::Sharers`] adds.
 pub fn network(state: &NetworkState, network: &PrivateNetwork) -> v1::Network {
-    let topology = state.topologies().get(&network.id);
+    let topology = state.topology(network.id);
     let attachments = network.pools.iter().map(|(pool, attachment)| {
         let message = v1::PoolAttachment {
             transport: attachment.transport.to_string(),
@@ -169,6 +174,8 @@ pub fn network(state: &NetworkState, network: &PrivateNetwork) -> v1::Network {
         detection: v1::Detection::from(network.detection).into(),
         shape: shape::to_proto(network.shape),
         conversion: shape::conversion(state, network),
+        tunnels: v1::TunnelMode::from(network.tunnels).into(),
+        sharing: None,
         adoption: network.adoption.map(|adoption| v1::NetworkAdoption {
             uuid: adoption.plugin.to_string(),
             is_releasing: adoption.is_releasing,

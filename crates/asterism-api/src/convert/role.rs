@@ -13,7 +13,7 @@ pub fn roles(state: &NetworkState, host: &Host) -> Vec<v1::Office> {
 }
 
 fn role(state: &NetworkState, network: &PrivateNetwork, host: &Host) -> Option<v1::Office> {
-    let topology: &Topology = state.topologies().get(&network.id)?;
+    let topology: &Topology = state.topology(network.id)?;
     let star = topology.stars.get(&host.pool)?;
     let center = star.center.holder;
     let next = star.next.map(|next| next.host);
@@ -80,6 +80,7 @@ mod tests {
             authentication: Default::default(),
             description: String::new(),
             gateway: None,
+            tunnels: None,
         }));
         for operation in operations {
             apply(&mut state, operation);

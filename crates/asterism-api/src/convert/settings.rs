@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use asterism_model::{ClusterSettings, NetworkState, SettingsChange};
 
-use super::{FieldError, enums::known};
+use super::{FieldError, enums::known, sharing};
 use crate::v1;
 
 /// The current settings.
@@ -13,17 +13,29 @@ pub fn settings(settings: &ClusterSettings) -> v1::Settings {
         bfd_budget: settings.bfd_budget,
         mode: v1::Mode::from(settings.mode).into(),
         auto_extend: settings.auto_extend,
+        default_tunnels: v1::TunnelMode::from(settings.default_tunnels).into(),
     }
 }
 
 pub(super) fn change_from_proto(message: v1::ChangeSettings) -> Result<SettingsChange, FieldError> {
     let mode = known::<v1::Mode>("mode", message.mode)?;
-    Ok(SettingsChange { bfd_budget: message.bfd_budget, mode, auto_extend: message.auto_extend })
+    let default_tunnels = known::<v1::TunnelMode>("default_tunnels", message.default_tunnels)?;
+    Ok(SettingsChange {
+        bfd_budget: message.bfd_budget,
+        mode,
+        auto_extend: message.auto_extend,
+        default_tunnels,
+    })
 }
 
 pub(super) fn change_to_proto(change: SettingsChange) -> v1::ChangeSettings {
     let mode = change.mode.map_or(v1::Mode::Unspecified, v1::Mode::from);
-    v1::ChangeSettings { bfd_budget: change.bfd_budget, mode: mode.into(), auto_extend: change.auto_extend }
+    v1::ChangeSettings {
+        bfd_budget: change.bfd_budget,
+        mode: mode.into(),
+        auto_extend: change.auto_extend,
+        default_tunnels: sharing::to_proto(change.default_tunnels),
+    }
 }
 
 /// Counts the state's secrets by the key that encrypts them.

@@ -18,7 +18,7 @@ pub(super) fn to_proto(shape: Shape) -> i32 {
 /// A network's conversion, without what it waits for. It exists from the commit of the new shape, before the
 /// leader has planned.
 pub fn conversion(state: &NetworkState, network: &PrivateNetwork) -> Option<v1::Conversion> {
-    let topology = state.topologies().get(&network.id)?;
+    let topology = state.topology(network.id)?;
     let stage = match (topology.wiring, network.shape == Shape::Mesh) {
         (Wiring::Stars, true) | (Wiring::Probing | Wiring::Mesh, false) => ConversionStage::Pending,
         (Wiring::Probing, true) => ConversionStage::Probing,

@@ -9,9 +9,9 @@ use super::{gateway, host::standing, shape};
 use crate::v1;
 
 /// A network's topology from the state. The server adds the links, which the planner derives, and the health
-/// and waits, which the leader observes.
+/// and waits, which the leader observes. [`super::Sharers`] has its `sharing`.
 pub fn topology(state: &NetworkState, network: &PrivateNetwork) -> v1::Topology {
-    let choices = state.topologies().get(&network.id);
+    let choices = state.topology(network.id);
     let mut stars: Vec<v1::Star> =
         network.pools.iter().map(|(pool, attachment)| star(state, choices, *pool, attachment)).collect();
     stars.sort_by(|a, b| a.pool.cmp(&b.pool));
@@ -31,6 +31,7 @@ pub fn topology(state: &NetworkState, network: &PrivateNetwork) -> v1::Topology 
         shape: shape::to_proto(network.shape),
         conversion: shape::conversion(state, network),
         gateway: network.gateway.as_ref().map(gateway::to_proto),
+        sharing: None,
         waiting: Vec::new(),
         next_pool: choices.and_then(|choices| choices.next_pool).map(|next| next_pool(state, next)),
     }

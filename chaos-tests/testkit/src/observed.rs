@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
-    BfdState, BondMode, BridgeOwner, CompactString, HostId, HostTarget, NetworkId, ObservedBridge,
+    BfdState, BondMode, BridgeOwner, CompactString, HostDiff, HostId, HostTarget, NetworkId, ObservedBridge,
     ObservedHost, ObservedInterface, ObservedPort, RowUuid, TargetBridge, TargetPort,
     target::{bridge_name, tunnel_name},
 };
@@ -16,14 +16,19 @@ const IDS: std::ops::Range<u32> = 1..5;
 
 /// A host that partly matches `target`.
 pub fn observed(target: HostTarget) -> impl Strategy<Value = ObservedHost> {
+    let members = Vec::from_iter(target.bridges.values().filter_map(|it| Some((it.network, it.trunk?))));
     let wanted: Vec<TargetBridge> = target.bridges.into_values().collect();
     let drafts = wanted.into_iter().map(kept_bridge).collect::<Vec<_>>();
-    (drafts, collection::vec(stray_bridge(), 0..4), collection::btree_set(name(), 0..3)).prop_map(
-        |(kept, strays, foreign_names)| {
+    let links = collection::vec(0..6_usize, members.len());
+    (drafts, collection::vec(stray_bridge(), 0..4), collection::btree_set(name(), 0..3), links).prop_map(
+        move |(kept, strays, foreign_names, links)| {
             let mut rows =
                 Rows { host: ObservedHost { root: RowUuid(1), foreign_names, ..empty() }, last: 1 };
             for bridge in kept.into_iter().flatten().chain(strays) {
                 rows.add(bridge);
+            }
+            for (link, anomaly) in members.iter().zip(links) {
+                rows.link(*link, anomaly);
             }
             rows.host
         },
@@ -119,6 +124,23 @@ impl Rows {
         };
         let uuid = self.uuid();
         self.host.bridges.insert(uuid, bridge.into());
+    }
+
+    /// Adds a link if its bridges exist. It may lack one end or both, or have wrong columns.
+    fn link(&mut self, (member, trunk): (NetworkId, NetworkId), anomaly: usize) {
+        let diff = HostDiff { add_trunk_links: vec![(member, trunk)], ..HostDiff::empty(HostId(1), 0) };
+        let Ok(mut host) = apply_diff(&self.host, &diff, &mut self.last) else { return };
+        let link = host.trunk_links.get_mut(&member).unwrap();
+        match anomaly {
+            0 | 1 => {
+                link.ends.remove(anomaly);
+                link.trunk = None;
+            }
+            2 => link.trunk = None,
+            3 => return,
+            _ => {}
+        }
+        self.host = host;
     }
 
     /// Whether no port or interface has the name.
@@ -250,6 +272,6 @@ fn network_id() -> impl Strategy<Value = NetworkId> {
 }
 
 /// Applies a diff to a host. Panics where OVSDB would refuse it.
-pub fn carry_out(rows: &ObservedHost, diff: &asterism_model::HostDiff) -> ObservedHost {
+pub fn carry_out(rows: &ObservedHost, diff: &HostDiff) -> ObservedHost {
     apply_diff(rows, diff, &mut (1 << 64)).unwrap_or_else(|why| panic!("{why}: {diff:#?}\non {rows:#?}"))
 }

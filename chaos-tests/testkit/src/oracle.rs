@@ -17,6 +17,8 @@ impl World {
     /// P7: live links form no loop. Dead hosts count too, since they may return unchanged.
     pub fn check_loops(&self) {
         assert_eq!(self.vlan_loop(), None, "a frame returns to a VLAN:\n{}", self.describe());
+        let doubled = self.hosts.values().find_map(FakeHost::doubly_connected);
+        assert_eq!(doubled, None, "a bridge has a link and tunnels:\n{}", self.describe());
         let networks: BTreeSet<NetworkId> = self.hosts.values().flat_map(FakeHost::networks).collect();
         for network in networks {
             let rings = Loops::of(self, network);
@@ -30,13 +32,13 @@ impl World {
 
     /// No host gets a broadcast twice. Without direct tunnels, this follows from [`Self::check_loops`].
     pub fn check_duplicates(&self) {
-        for network in self.state().networks().keys().copied().filter(|_| !self.allows_duplicates) {
+        for network in self.state().tunnel_owners().map(|it| it.id).filter(|_| !self.allows_duplicates) {
             if self.hosts.values().all(|host| host.protected_ports(network).nth(1).is_none()) {
                 continue;
             }
             let Some([from, to]) = find_duplicate(&self.links_in_use(network)) else { continue };
             let hosts_in = |state: &NetworkState| {
-                let network = state.networks().get(&network).into_iter();
+                let network = state.network_or_trunk(network).into_iter();
                 network.flat_map(|network| state.participants_of(network)).map(|host| host.id).collect()
             };
             assert!(
@@ -60,7 +62,7 @@ impl World {
             let difference = diff(&target(state, *host), &self.hosts[host].rows);
             assert!(difference.diff.is_empty(), "{host} differs: {difference:#?}\n{}", self.describe());
         }
-        for network in state.networks().values() {
+        for network in state.tunnel_owners() {
             let mut groups = Groups::default();
             let members: Vec<HostId> = state.participants_of(network).map(|host| host.id).collect();
             if network.shape == Shape::Mesh {

@@ -4,15 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
     BfdState, BondMode, BridgeOwner, Guard, HostDiff, HostId, NetworkId, ObservedBridge, ObservedHost,
-    ObservedInterface, ObservedPort, Outcome, PortRole, RowUuid, Stamp, StoredFence, TargetPort, Tunnel,
+    ObservedInterface, ObservedPort, Outcome, PortRole, Qinq, RowUuid, Shared, Stamp, StoredFence,
+    TargetPort, Tunnel,
     target::{is_carrier_network, tunnel_name, tunnel_peer},
+    trunk::{MAC_TABLE_SIZE, is_trunk},
 };
 use asterism_planner::{loop_guard::Layout, reconciler::ClaimOutcome};
 
 mod gateway_rows;
 mod plugin_rows;
+mod trunk_rows;
 
 pub use gateway_rows::{SITE_BRIDGE, set_vlan_link};
+pub use trunk_rows::{Link, VlanColumns};
 
 /// One host.
 #[derive(Debug, Clone)]
@@ -20,6 +24,8 @@ pub struct FakeHost {
     /// BFD states in it are not updated, and the active member of a bond is its primary; see
     /// [`super::world`].
     pub rows: ObservedHost,
+    /// By port, for each link whose columns are not as Asterism wrote them.
+    pub edited_columns: BTreeMap<RowUuid, VlanColumns>,
     /// Whether the machine runs.
     pub is_alive: bool,
     /// Whether controllers reach its OVSDB.
@@ -47,6 +53,7 @@ impl FakeHost {
     pub fn new(id: HostId) -> Self {
         let mut host = Self {
             rows: empty(),
+            edited_columns: BTreeMap::new(),
             is_alive: true,
             is_reachable: true,
             is_slow: false,
@@ -111,8 +118,9 @@ impl FakeHost {
         let mut last_row = self.last_row;
         match apply_diff(&self.rows, diff, &mut last_row) {
             Ok(rows) => {
-                for change in diff.change_ports.iter().filter(|change| change.forgets) {
-                    *self.forgotten.entry(change.port).or_default() += 1;
+                let ports = diff.change_ports.iter().filter(|it| it.forgets).map(|it| it.port);
+                for port in ports.chain(diff.flush_link_ends.iter().map(|(_, end)| end.port)) {
+                    *self.forgotten.entry(port).or_default() += 1;
                 }
                 self.remember();
                 self.last_row = last_row;
@@ -152,6 +160,7 @@ impl FakeHost {
     pub fn edit(&mut self, change: impl FnOnce(&mut ObservedHost)) {
         self.remember();
         change(&mut self.rows);
+        trunk_rows::follow_bridges(&mut self.rows);
         self.changed();
     }
 
@@ -259,6 +268,8 @@ pub fn empty() -> ObservedHost {
         pool_bridges: BTreeMap::new(),
         site_bridges: gateway_rows::site_bridges(),
         vlan_ports: BTreeMap::new(),
+        trunk_links: Shared::default(),
+        qinq: Qinq::OneTag,
         foreign_names: BTreeSet::new(),
     }
 }
@@ -269,7 +280,11 @@ pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> 
     let mut rows = rows.clone();
     plugin_rows::apply_claims(&mut rows, diff)?;
     let vlan_ports = gateway_rows::apply_vlan_ports(&mut rows, diff, last_row)?;
-    for removal in diff.remove_ports.iter().filter(|it| !vlan_ports.contains(&it.port)) {
+    trunk_rows::check_flushes(&rows, diff)?;
+    let ends = trunk_rows::apply_removals(&mut rows, diff);
+    for removal in
+        diff.remove_ports.iter().filter(|it| !vlan_ports.contains(&it.port) && !ends.contains(&it.port))
+    {
         let bridge = rows.bridges.get_mut(&removal.bridge).ok_or("a bridge to take a port from is gone")?;
         let port = bridge.ports.remove(&removal.port).ok_or("a port to remove is gone")?;
         same_name(&port.name, &removal.name)?;
@@ -296,6 +311,7 @@ pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> 
             is_secure: false,
             settings: asterism_model::BridgeSettings {
                 forwards_bpdus: Some(target.forwards_bpdus),
+                mac_table_size: is_trunk(target.network).then_some(MAC_TABLE_SIZE),
                 ..Default::default()
             },
             own_interface: Some((next_row(last_row), Some(target.mtu))),
@@ -306,6 +322,8 @@ pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> 
         };
         rows.bridges.insert(next_row(last_row), bridge.into());
     }
+    trunk_rows::follow_bridges(&mut rows);
+    trunk_rows::apply_additions(&mut rows, diff, last_row)?;
     for addition in &diff.add_ports {
         let bridge = rows.bridges.get_mut(&addition.bridge).ok_or("a bridge to add a port to is gone")?;
         if bridge.network != Some(addition.network) {
@@ -325,6 +343,7 @@ pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> 
         bridge.is_secure &= !change.ends_secure;
         bridge.settings.runs_spanning_tree &= !change.ends_spanning_tree;
         bridge.settings.forwards_bpdus = change.forwards_bpdus.or(bridge.settings.forwards_bpdus);
+        bridge.settings.mac_table_size = change.mac_table_size.or(bridge.settings.mac_table_size);
         if let Some((uuid, mtu)) = change.mtu_request {
             let own = bridge.own_interface.filter(|(own, _)| *own == uuid);
             bridge.own_interface = Some((own.ok_or("the bridge's own interface is gone")?.0, Some(mtu)));

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use asterism_model::{
     Authentication, Choice, ClusterSettings, Detection, Drain, DrainExtent, Effect, Guard, Host,
-    NetworkState, PrivateNetwork, Reply, Shape, Topology, Uplinks, Wiring, XapiTrust,
+    NetworkState, PrivateNetwork, Reply, Shape, Topology, TunnelMode, Uplinks, Wiring, XapiTrust,
 };
 
 pub fn reply(reply: &Reply) -> String {
@@ -41,9 +41,10 @@ pub fn part(state: &NetworkState, what: &str) -> String {
         out.push_str(&events_after(state, 0));
     }
     if what == "settings" {
-        let ClusterSettings { bfd_budget, mode, auto_extend, .. } = state.settings();
+        let ClusterSettings { bfd_budget, mode, auto_extend, default_tunnels } = state.settings();
+        let tunnels = if *default_tunnels == TunnelMode::Shared { " shared tunnels" } else { "" };
         let auto_extend = if *auto_extend { " auto-extend" } else { "" };
-        line(&mut out, format_args!("settings bfd {bfd_budget} mode {mode}{auto_extend}"));
+        line(&mut out, format_args!("settings bfd {bfd_budget} mode {mode}{auto_extend}{tunnels}"));
     }
     if what == "sessions" {
         sessions(state, &mut out);
@@ -137,10 +138,11 @@ fn networks(state: &NetworkState, out: &mut String) {
             format!(" adopted {}{end}", adoption.plugin.0)
         });
         let origin = origin.unwrap_or_default();
+        let trunk = network.trunk.map(|trunk| format!(" in trunk {trunk}")).unwrap_or_default();
         line(
             out,
             format_args!(
-                "network {id} {name} {encapsulation} mtu {mtu}{vni} {resilience}{detection}{encrypted}{pools}{shape}{origin} r{revision}"
+                "network {id} {name} {encapsulation} mtu {mtu}{vni} {resilience}{detection}{encrypted}{pools}{shape}{origin}{trunk} r{revision}"
             ),
         );
     }
@@ -194,7 +196,8 @@ fn choice<T: std::fmt::Display>(choice: &Choice<T>) -> String {
 pub fn events_after(state: &NetworkState, after: u64) -> String {
     let mut out = String::new();
     for event in state.events().iter().filter(|event| event.sequence > after) {
-        line(&mut out, format_args!("{} @{} {}", event.sequence, event.at.0, event.kind));
+        let others = event.shared.map(|it| format!(" (shared with {})", it.others)).unwrap_or_default();
+        line(&mut out, format_args!("{} @{} {}{others}", event.sequence, event.at.0, event.kind));
     }
     out
 }

@@ -10,13 +10,14 @@
 //! network n p1 p2:san:host encap=gre mtu=1400 vni=7 prefer=p2 resilience=dual detection=fast encrypted=yes by=certificates
 //! update n set=p2:san remove=p1 host=p2:b host=p1:- prefer=p2 prefer=- mtu=1400 detection=normal shape=mesh
 //! network n p1 gateway=p1:site:120 | update n gateway=p1:site:120:clear | update n gateway=-
+//! network n p1 tunnels=shared | update n tunnels=own | settings default-tunnels=shared
 //! invite c4 10.0.0.4:7400 [learner] [replaces=c1] | join c4 | retire c4 | drain-node c1 | undrain-node c1
 //! renew c3 10.0.0.3:7400 | readmit c3 DIRECTORY
 //! batch JSON (its stored form)
 //! restore [c1 c2 ...] (of the state itself) | recover c1 c2 ...
 //! delete n | move n p1/a | move-pool n p1 | settings bfd=4000 mode=read-only | level 2 | reseal KEY [KEY:HEX>KEY:HEX ...]
 //! adopt [epoch=1] [based=5] n1:vni=7:p1=h1:p2=h4+h5~h5>h6:center=p1:next=p2~:cause=dead
-//! adopt n1:vni=7:wiring=mesh:temporary=9
+//! adopt n1:vni=7:wiring=mesh:temporary=9 (a member stands for its trunk)
 //! ```
 //! In a plan, `+` is before the standby, `~` before who is drained (of its standby alone with `/standby`),
 //! `>` before the next center; `~` after the next pool says that the root is drained.
@@ -37,7 +38,7 @@ use asterism_model::{
     Name, NetworkChange, NetworkId, NetworkSpec, NetworkState, NextCenter, NextPool, NodeId, Operation,
     OvsdbEndpoint, PoolAttachmentSpec, PoolId, ReencryptedSecret, RequestId, Resilience, SealedSecret,
     SessionId, SettingsChange, Shape, StarPlan, Timestamp, TopologyPlan, Transport, TransportChange,
-    TransportName, Uplinks, Vni, Wiring,
+    TransportName, TunnelMode, Uplinks, Vni, Wiring,
 };
 
 use super::{adopted_network, xapi};
@@ -140,6 +141,7 @@ fn parse_operation(verb: &str, words: &[&str], state: &NetworkState) -> Operatio
             bfd_budget: option(words, "bfd").map(parse_as),
             mode: option(words, "mode").map(parse_mode),
             auto_extend: option(words, "auto-extend").map(parse_as),
+            default_tunnels: option(words, "default-tunnels").map(parse_tunnels),
         }),
         "extend" => Operation::ExtendNetwork {
             network: NetworkId(parse_as(first())),
@@ -171,7 +173,11 @@ fn parse_operation(verb: &str, words: &[&str], state: &NetworkState) -> Operatio
         "adopt" => Operation::AdoptTopology {
             epoch: option(words, "epoch").map_or(state.epoch(), parse_as),
             based_on: option(words, "based").map_or(state.revision(), parse_as),
-            changes: words.iter().filter(|word| word.contains(':')).map(|word| parse_plan(word)).collect(),
+            changes: words
+                .iter()
+                .filter(|word| word.contains(':'))
+                .map(|word| parse_plan(word, state))
+                .collect(),
         },
         other => panic!("there is no verb `{other}`"),
     }
@@ -293,6 +299,7 @@ fn parse_network(name: &str, words: &[&str]) -> NetworkSpec {
         authentication: option(words, "by").map_or(Authentication::Keys, parse_authentication),
         description: String::new(),
         gateway: option(words, "gateway").and_then(parse_gateway),
+        tunnels: option(words, "tunnels").map(parse_tunnels),
     }
 }
 
@@ -329,6 +336,7 @@ fn parse_change(words: &[&str]) -> NetworkChange {
         prefer_pool: option(words, "prefer").map(parse_unless_dash),
         description: None,
         gateway: option(words, "gateway").map(parse_gateway),
+        tunnels: option(words, "tunnels").map(parse_tunnels),
     }
 }
 
@@ -340,7 +348,7 @@ fn parse_attachment(word: &str) -> (Name, PoolAttachmentSpec) {
     (pool, PoolAttachmentSpec { transport, preferred_host: parts.next().map(parse_as) })
 }
 
-fn parse_plan(word: &str) -> (NetworkId, TopologyPlan) {
+fn parse_plan(word: &str, state: &NetworkState) -> (NetworkId, TopologyPlan) {
     let parts: Vec<&str> = word.split(':').collect();
     let cause = option(&parts, "cause").map_or(Cause::First, parse_cause);
     let is_star = |part: &&&str| part.starts_with('p') && part.contains('=');
@@ -375,7 +383,7 @@ fn parse_plan(word: &str) -> (NetworkId, TopologyPlan) {
         temporary_vni: option(&parts, "temporary").map(parse_vni),
         directed: None,
     };
-    (NetworkId(parse_id(parts[0], 'n')), plan)
+    (state.owner_id(NetworkId(parse_id(parts[0], 'n'))), plan)
 }
 
 /// `h1~h1`, `h1~h1/announced`, `h1~h1/standby` or `h1~h1/cut`.
@@ -416,6 +424,10 @@ fn parse_resilience(text: &str) -> Resilience {
 
 fn parse_shape(text: &str) -> Shape {
     serde_json::from_value(text.into()).unwrap_or_else(|_| panic!("there is no shape `{text}`"))
+}
+
+fn parse_tunnels(text: &str) -> TunnelMode {
+    serde_json::from_value(text.into()).unwrap_or_else(|_| panic!("there are no tunnels `{text}`"))
 }
 
 fn parse_detection(text: &str) -> Detection {

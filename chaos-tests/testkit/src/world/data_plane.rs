@@ -72,8 +72,12 @@ impl World {
         end.is_some_and(|end| end.is_live && end.peer == self.end(network, other, one))
     }
 
-    /// Whether frames pass between two hosts: the tunnel is up, and in use at both ends.
+    /// Whether frames pass between two hosts: the tunnel is up, and in use at both ends. A member also
+    /// needs its links.
     pub fn carries(&self, network: NetworkId, one: HostId, other: HostId) -> bool {
+        let vlan =
+            |host| self.hosts.get(&host)?.link(network).and_then(|it| Some((it.trunk, it.columns.tag?)));
+        let network = vlan(one).filter(|it| Some(*it) == vlan(other)).map_or(network, |(trunk, _)| trunk);
         let uses = |host, peer| self.end(network, host, peer).is_some_and(|end| self.fabric.is_used(end));
         self.is_up(network, one, other) && uses(one, other) && uses(other, one)
     }

@@ -15,7 +15,7 @@ use asterism_model::{
     SettingsChange, Shape, StarPlan, Timestamp, TopologyPlan, Transport, TransportChange, TransportName,
     Uplinks, Vni, Wiring, XapiUuid, encode_state,
 };
-use networks::{network_change, network_spec, plain_network, vni};
+use networks::{network_change, network_spec, plain_network, start_sharing, tunnels, vni};
 use proptest::{collection, option, prelude::*, sample};
 
 mod networks;
@@ -146,7 +146,7 @@ impl PlanDraft {
         if self.is_blind {
             return Some(self.blind());
         }
-        let network = pick(state.networks().values(), self.network)?;
+        let network = pick(state.tunnel_owners(), self.network)?;
         let in_use = state.topologies().get(&network.id).map(|topology| topology.vni);
         let stars: BTreeMap<PoolId, StarPlan> = network
             .pools
@@ -247,7 +247,8 @@ fn prelude() -> impl Strategy<Value = Vec<Step>> {
     operations
         .extend(networks.map(|(network, pools)| Operation::CreateNetwork(plain_network(network, &pools))));
     let steps: Vec<Step> = operations.into_iter().map(plain).collect();
-    prop_oneof![9 => Just(steps), 1 => Just(Vec::new())]
+    let sharing: Vec<Step> = steps.iter().cloned().chain(start_sharing().map(plain)).collect();
+    prop_oneof![6 => Just(steps), 3 => Just(sharing), 1 => Just(Vec::new())]
 }
 
 pub fn step() -> impl Strategy<Value = Step> {
@@ -358,9 +359,10 @@ pub fn operation() -> impl Strategy<Value = Operation> {
         2 => (1..6_u64, 0..7_usize, 1..6_u64).prop_map(|(node, verb, other)| {
             Operation::ChangeMembers(member_change(NodeId(node), verb, NodeId(other)))
         }),
-        1 => (option::of(any::<u32>()), option::of(any::<bool>())).prop_map(|(bfd_budget, is_active)| {
+        1 => (option::of(any::<u32>()), option::of(any::<bool>()), tunnels()).prop_map(|it| {
+            let (bfd_budget, is_active, default_tunnels) = it;
             let mode = is_active.map(|is_active| if is_active { Mode::Active } else { Mode::ReadOnly });
-            Operation::ChangeSettings(SettingsChange { bfd_budget, mode, ..Default::default() })
+            Operation::ChangeSettings(SettingsChange { bfd_budget, mode, default_tunnels, auto_extend: None })
         }),
     ]
 }

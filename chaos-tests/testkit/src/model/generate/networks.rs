@@ -1,8 +1,8 @@
 //! Generators of networks, and of changes of them.
 
 use asterism_model::{
-    Authentication, Detection, Encapsulation, NetworkChange, NetworkSpec, PoolAttachmentSpec, Resilience,
-    Shape, Vni,
+    Authentication, Detection, Encapsulation, FeatureLevel, NetworkChange, NetworkSpec, Operation,
+    PoolAttachmentSpec, Resilience, Shape, TunnelMode, Vni,
 };
 use proptest::{collection, option, prelude::*, sample};
 
@@ -17,63 +17,63 @@ pub fn network_spec() -> impl Strategy<Value = NetworkSpec> {
         sample::select(Encapsulation::ALL.to_vec()),
         option::weighted(0.3, mtu()),
         option::weighted(0.3, vni()),
-        (resilience(), shape()),
+        (resilience(), shape(), tunnels()),
         pools,
         (option::weighted(0.3, 0..3_usize), option::weighted(0.03, pool_name())),
         (prop::bool::weighted(0.2), authentication()),
     )
-        .prop_map(
-            |(name, encapsulation, mtu, vni, (resilience, shape), pools, (preferred, stray), encryption)| {
-                let preferred = preferred.and_then(|place| pick(pools.keys().cloned(), place));
-                NetworkSpec {
-                    name,
-                    encapsulation,
-                    mtu,
-                    vni,
-                    resilience,
-                    detection: Detection::default(),
-                    shape,
-                    pools,
-                    preferred_pool: stray.or(preferred),
-                    is_encrypted: encryption.0,
-                    authentication: encryption.1,
-                    description: String::new(),
-                    gateway: None,
-                }
-            },
-        )
+        .prop_map(|(name, encapsulation, mtu, vni, wiring, pools, (preferred, stray), encryption)| {
+            let (resilience, shape, tunnels) = wiring;
+            let preferred = preferred.and_then(|place| pick(pools.keys().cloned(), place));
+            NetworkSpec {
+                name,
+                encapsulation,
+                mtu,
+                vni,
+                resilience,
+                detection: Detection::default(),
+                shape,
+                pools,
+                preferred_pool: stray.or(preferred),
+                is_encrypted: encryption.0,
+                authentication: encryption.1,
+                description: String::new(),
+                gateway: None,
+                tunnels,
+            }
+        })
 }
 
 pub fn network_change() -> impl Strategy<Value = NetworkChange> {
     let few = 0..2_usize;
     (
         option::weighted(0.2, mtu()),
-        (option::weighted(0.2, resilience()), option::weighted(0.2, shape())),
+        (option::weighted(0.2, resilience()), option::weighted(0.2, shape()), tunnels()),
         collection::btree_map(pool_name(), attachment(), few.clone()),
         collection::vec(pool_name(), few.clone()),
         collection::btree_map(pool_name(), option::of(host_name()), few),
         option::weighted(0.3, option::of(pool_name())),
         (option::weighted(0.1, any::<bool>()), option::weighted(0.1, authentication())),
     )
-        .prop_map(
-            |(mtu, (resilience, shape), set_pools, remove_pools, prefer_hosts, prefer_pool, encryption)| {
-                let detection = resilience.map(|_| Detection::Fast);
-                NetworkChange {
-                    mtu,
-                    resilience,
-                    detection,
-                    shape,
-                    is_encrypted: encryption.0,
-                    authentication: encryption.1,
-                    set_pools,
-                    remove_pools,
-                    prefer_hosts,
-                    prefer_pool,
-                    description: None,
-                    gateway: None,
-                }
-            },
-        )
+        .prop_map(|(mtu, wiring, set_pools, remove_pools, prefer_hosts, prefer_pool, encryption)| {
+            let (resilience, shape, tunnels) = wiring;
+            let detection = resilience.map(|_| Detection::Fast);
+            NetworkChange {
+                mtu,
+                resilience,
+                detection,
+                shape,
+                is_encrypted: encryption.0,
+                authentication: encryption.1,
+                set_pools,
+                remove_pools,
+                prefer_hosts,
+                prefer_pool,
+                description: None,
+                gateway: None,
+                tunnels,
+            }
+        })
 }
 
 pub fn plain_network(network: &str, pools: &[&str]) -> NetworkSpec {
@@ -93,7 +93,24 @@ pub fn plain_network(network: &str, pools: &[&str]) -> NetworkSpec {
         authentication: Authentication::default(),
         description: String::new(),
         gateway: None,
+        tunnels: None,
     }
+}
+
+/// Rarely set, since most histories lack the level for it.
+pub fn tunnels() -> impl Strategy<Value = Option<TunnelMode>> {
+    option::weighted(0.15, sample::select(vec![TunnelMode::Own, TunnelMode::Shared]))
+}
+
+/// Converts the first network, and adds a second member to its trunk.
+pub fn start_sharing() -> [Operation; 3] {
+    let tunnels = Some(TunnelMode::Shared);
+    let change = NetworkChange { tunnels, mtu: Some(1400), ..NetworkChange::default() };
+    [
+        Operation::RaiseLevel { level: FeatureLevel::SHARED_TUNNELS },
+        Operation::UpdateNetwork { network: name("na"), change },
+        Operation::CreateNetwork(NetworkSpec { tunnels, ..plain_network("nd", &["pa", "pb"]) }),
+    ]
 }
 
 fn authentication() -> impl Strategy<Value = Authentication> {

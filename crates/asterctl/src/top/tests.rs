@@ -54,6 +54,7 @@ fn a_cluster_with_an_alarm() {
         about: "host p1/b".into(),
         what: "it does not answer".into(),
         remedy: String::new(),
+        networks: Vec::new(),
     };
     let now = Instant::now();
     let mut screen = Screen::default();

@@ -1,11 +1,13 @@
 //! The output of `whatif`: the predicted effect of failures.
 
+use std::collections::BTreeMap;
+
 use asterism_api::v1;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{View, word};
-use crate::output::table::{indent, table};
+use crate::output::table::{first_names, indent, table};
 
 generated!("forecast");
 
@@ -78,8 +80,9 @@ impl NetworkForecastView {
         network.cut.clone().filter(|cut| cut.pairs > 0).map(Into::into)
     }
 
-    fn text(&self) -> String {
-        let mut text = format!("{}:\n", self.network);
+    /// `names` are the networks in its tunnels.
+    fn text(&self, names: &[String]) -> String {
+        let mut text = format!("{}:\n", first_names(names, 8));
         if !self.killed.is_empty() {
             text.push_str(&indent(&format!("killed: {}", self.killed.join(", "))));
         }
@@ -128,7 +131,12 @@ impl View for ForecastView {
     const KIND: &'static str = "Forecast";
 
     fn text(&self) -> String {
-        let mut text: String = self.networks.iter().map(NetworkForecastView::text).collect();
+        let mut names: BTreeMap<&String, Vec<String>> = BTreeMap::new();
+        for it in &self.networks {
+            names.entry(it.same_as.as_ref().unwrap_or(&it.network)).or_default().push(it.network.clone());
+        }
+        let mut text: String =
+            self.networks.iter().filter_map(|it| Some(it.text(names.get(&it.network)?))).collect();
         text.push_str(&match (self.networks.len(), self.untouched) {
             (0, _) => "no network changes\n".to_owned(),
             (_, 0) => String::new(),

@@ -1,6 +1,7 @@
 //! The view of a plan.
 
 use asterism_api::v1;
+use asterism_model::trunk::and_others;
 
 use super::{
     View,
@@ -24,7 +25,7 @@ impl PlannedChoiceView {
     fn cells(&self) -> Vec<String> {
         let subject = self.subject.replace('_', "-");
         vec![
-            self.network.clone(),
+            and_others(&self.network, self.other_networks.unwrap_or(0) as usize),
             self.pool.as_ref().map_or_else(|| subject.clone(), |pool| format!("{subject} of {pool}")),
             self.from.clone().unwrap_or_default(),
             self.to.clone().unwrap_or_default(),

@@ -1,6 +1,7 @@
 //! The output of `verify`.
 
 use asterism_api::v1;
+use asterism_model::trunk::and_others;
 
 use super::View;
 use crate::output::table::{counted, indent, table};
@@ -59,7 +60,7 @@ impl View for VerificationView {
                 let ends = [&problem.host, &problem.peer].into_iter().flatten().cloned().collect::<Vec<_>>();
                 vec![
                     problem.severity.replace('_', " "),
-                    problem.network.clone().unwrap_or_default(),
+                    and_others(problem.network.as_deref().unwrap_or_default(), problem.shared_with.len()),
                     ends.join(" - "),
                     problem.sentence(),
                 ]

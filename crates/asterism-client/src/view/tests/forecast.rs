@@ -47,6 +47,7 @@ fn root_dies() -> ForecastView {
         ],
         cut: Some(v1::Interruption { pairs: 1, examples: vec![pair("p1/b", "p3/c")], ..Default::default() }),
         pairs: 36,
+        same_as: None,
         gateway: None,
     };
     let safe = v1::NetworkForecast { network: "green".into(), pairs: 3, ..Default::default() };

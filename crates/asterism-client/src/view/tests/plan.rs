@@ -20,6 +20,7 @@ fn plan() -> PlanView {
         from: Some("p1/a".into()),
         to: Some("p1/b".into()),
         cause: v1::Cause::Dead.into(),
+        other_networks: None,
     };
     let because =
         v1::Finding { rule: "bfd_down".into(), text: "BFD of 2 peers is down".into(), because: vec![] };

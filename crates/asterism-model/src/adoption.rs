@@ -35,7 +35,7 @@ pub struct Adoption {
 }
 
 /// A pool's own network that carries an adopted one.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct AdoptedNetwork {
     /// `network.uuid` in the pool's XAPI.
     pub uuid: XapiUuid,

@@ -13,7 +13,7 @@ use crate::{
     FeatureLevel, Gateway, Guard, HostId, MemberChange, Name, NetworkId, NetworkState, NodeId, OvsdbEndpoint,
     PoolId, PoolInventory, PoolLink, PoolReport, ReencryptedSecret, Refusal, Resilience, SealedSecret,
     SessionId, SettingsChange, Shape, StoredToken, Timestamp, TopologyPlan, Transport, TransportName,
-    Uplinks, Vni, Wiring, XapiAccess, XapiUuid,
+    TunnelMode, Uplinks, Vni, Wiring, XapiAccess, XapiUuid,
     config::{Batch, NetworkIdentity},
     history::Report,
     network::is_default,
@@ -367,6 +367,9 @@ pub struct NetworkSpec {
     pub authentication: Authentication,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gateway: Option<Gateway>,
+    /// Absent: the cluster's default, if the network can share.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tunnels: Option<TunnelMode>,
 }
 
 /// What brings a deleted network back.
@@ -426,6 +429,8 @@ pub struct NetworkChange {
     /// `Some(None)` removes the gateway.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "double_option")]
     pub gateway: Option<Option<Gateway>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tunnels: Option<TunnelMode>,
 }
 
 /// The answer of `apply` to one command.

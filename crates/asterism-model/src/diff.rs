@@ -1,8 +1,10 @@
 //! What must change on one host to bring it from observed to target.
 
+use serde::{Deserialize, Serialize};
+
 use crate::{
-    BondMode, CompactString, HostId, NetworkId, PluginPort, RowUuid, TargetBridge, TargetPort, Tunnel,
-    VlanPlace, XapiUuid,
+    BondMode, CompactString, HostId, LinkEnd, NetworkId, PluginPort, RowUuid, TargetBridge, TargetPort,
+    Tunnel, VlanPlace, XapiUuid,
 };
 
 /// The changes of one host, applied as one OVSDB transaction. It names only our rows, except for rows of an
@@ -18,6 +20,10 @@ pub struct HostDiff {
     pub add_ports: Vec<PortAddition>,
     pub remove_ports: Vec<PortRemoval>,
     pub add_vlan_ports: Vec<(NetworkId, VlanPlace)>,
+    /// Each member with its trunk. Their bridges exist, or are in `add_bridges`.
+    pub add_trunk_links: Vec<(NetworkId, NetworkId)>,
+    /// The switch must clear the addresses that it learned on these ports.
+    pub flush_link_ends: Vec<(NetworkId, LinkEnd)>,
     pub change_bridges: Vec<BridgeChange>,
     pub change_ports: Vec<PortChange>,
     pub change_interfaces: Vec<InterfaceChange>,
@@ -39,6 +45,8 @@ impl HostDiff {
             add_ports: Vec::new(),
             remove_ports: Vec::new(),
             add_vlan_ports: Vec::new(),
+            add_trunk_links: Vec::new(),
+            flush_link_ends: Vec::new(),
             change_bridges: Vec::new(),
             change_ports: Vec::new(),
             change_interfaces: Vec::new(),
@@ -71,6 +79,8 @@ impl HostDiff {
             + self.add_ports.len()
             + self.remove_ports.len()
             + self.add_vlan_ports.len()
+            + 2 * self.add_trunk_links.len()
+            + self.flush_link_ends.len()
             + self.change_bridges.len()
             + self.change_ports.len()
             + self.change_interfaces.len()
@@ -98,7 +108,7 @@ pub struct PortAddition {
 }
 
 /// A port of ours to remove from its bridge, with its interfaces.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PortRemoval {
     pub bridge: RowUuid,
     pub bridge_name: String,
@@ -119,6 +129,8 @@ pub struct BridgeChange {
     pub ends_spanning_tree: bool,
     /// `other_config:forward-bpdu`, where it differs. The only change that a pool's bridge may get.
     pub forwards_bpdus: Option<bool>,
+    /// `other_config:mac-table-size` of a trunk, where it differs.
+    pub mac_table_size: Option<u32>,
     /// `mtu_request` of the bridge's own interface (its row and the value in bytes), where it differs.
     pub mtu_request: Option<(RowUuid, u16)>,
 }
@@ -133,6 +145,7 @@ impl BridgeChange {
             ends_secure: false,
             ends_spanning_tree: false,
             forwards_bpdus: None,
+            mac_table_size: None,
             mtu_request: None,
         }
     }

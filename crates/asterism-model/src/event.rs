@@ -5,8 +5,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Cause, ClusterSettings, FeatureLevel, Guard, MemberEvent, Name, NodeId, PoolReport, Shape, Timestamp,
-    Uplinks, Vni, clocks::Gap, pool::Standing,
+    Cause, ClusterSettings, FeatureLevel, Guard, MemberEvent, Name, NodeId, PoolReport, Shape, SharedEvent,
+    Timestamp, Uplinks, Vni, clocks::Gap, pool::Standing,
 };
 
 /// How many events the state keeps; older ones are dropped.
@@ -18,6 +18,8 @@ pub struct Event {
     /// Counts up by one with every event of the cluster.
     pub sequence: u64,
     pub at: Timestamp,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shared: Option<SharedEvent>,
     #[serde(flatten)]
     pub kind: EventKind,
 }

@@ -12,6 +12,9 @@ impl NetworkState {
         self.check_names(&mut found);
         self.check_references(&mut found);
         self.check_topologies(&mut found);
+        if !self.is_grouped() {
+            found.push("a trunk does not match its networks".into());
+        }
         if self.events.len() > MAX_EVENTS
             || self.sessions.len() > MAX_SESSIONS
             || self.audit.len() > MAX_AUDIT
@@ -35,7 +38,7 @@ impl NetworkState {
         check("OVSDB endpoints", endpoints.len(), self.hosts.len());
         let networks: BTreeSet<_> = self.networks.values().map(|network| &network.name).collect();
         check("network names", networks.len(), self.networks.len());
-        let held: Vec<_> = self.networks.values().flat_map(|network| self.vnis_of(network)).collect();
+        let held: Vec<_> = self.tunnel_owners().flat_map(|network| self.vnis_of(network)).collect();
         check("VNIs", held.iter().collect::<BTreeSet<_>>().len(), held.len());
     }
 
@@ -73,7 +76,7 @@ impl NetworkState {
 
     fn check_topologies(&self, found: &mut Vec<String>) {
         for (id, topology) in self.topologies.iter() {
-            let Some(network) = self.networks.get(id) else {
+            let Some(network) = self.network_or_trunk(*id).filter(|it| it.trunk.is_none()) else {
                 found.push(format!("topology of unknown network {id}"));
                 continue;
             };

@@ -131,6 +131,7 @@ features! {
     4, "a gateway to a VLAN", is_about_gateways;
     5 as POOL_LINKS, "BFD timing and events for links between pools", is_about_pool_links;
     5 as SECRET_BFD, "BFD that guests can't forge", |operation| matches!(operation, Operation::SetBfdSecret { .. });
+    5 as SHARED_TUNNELS, "shared tunnels", is_about_sharing;
 
     // No operation needs the rest. An older leader would remove these settings from the hosts' tunnels.
     3 as GUESTS_BFD, "BFD between guests", |_| false;
@@ -172,6 +173,14 @@ fn has_description(operation: &Operation) -> bool {
 fn is_about_gateways(operation: &Operation) -> bool {
     matches!(operation, Operation::CreateNetwork(spec) if spec.gateway.is_some())
         || matches!(operation, Operation::UpdateNetwork { change, .. } if change.gateway.is_some())
+}
+
+fn is_about_sharing(operation: &Operation) -> bool {
+    matches!(operation, Operation::CreateNetwork(spec) if spec.tunnels.is_some())
+        || matches!(operation, Operation::UpdateNetwork { change, .. } if change.tunnels.is_some())
+        || matches!(operation, Operation::ChangeSettings(change) if change.default_tunnels.is_some())
+        || matches!(operation, Operation::RestoreNetwork { from: Some(from), .. } if from.spec.tunnels.is_some() || from.identity.trunk.is_some())
+        || matches!(operation, Operation::Batch(batch) if batch.identity.iter().flat_map(|it| it.networks.values()).any(|it| it.trunk.is_some()))
 }
 
 fn has_outside_address(operation: &Operation) -> bool {

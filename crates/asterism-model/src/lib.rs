@@ -57,6 +57,7 @@ pub mod target;
 pub mod text;
 mod text_map;
 pub mod topology;
+pub mod trunk;
 pub mod tunnel_kind;
 pub mod xapi;
 
@@ -118,5 +119,6 @@ pub use topology::{
     Cause, Choice, DirectedKeys, Drain, DrainExtent, NextCenter, NextPool, Rank, Star, StarPlan, Topology,
     TopologyPlan, Wiring,
 };
+pub use trunk::{LinkEnd, Qinq, SharedEvent, TrunkLink, TunnelMode};
 pub use tunnel_kind::TunnelKind;
 pub use xapi::{CertificateFingerprint, Management, XapiAccess, XapiAddress, XapiPool, XapiTrust};

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     AdoptedNetwork, Adoption, Authentication, Gateway, Host, HostId, Name, NetworkId, PoolId, Transport,
-    TransportName, encryption::ESP_OVERHEAD, target::bridge_name,
+    TransportName, TunnelMode, encryption::ESP_OVERHEAD, target::bridge_name, trunk::TAG_OVERHEAD,
 };
 
 /// One isolated layer-2 segment over one pool or several.
@@ -45,6 +45,14 @@ pub struct PrivateNetwork {
     pub authentication: Authentication,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gateway: Option<Gateway>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub tunnels: TunnelMode,
+    /// Set if, and only if, its tunnels are shared.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trunk: Option<NetworkId>,
+    /// The number that its VNI follows, instead of its id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vni_number: Option<NetworkId>,
     /// The state's revision when this record last changed.
     pub revision: u64,
 }
@@ -59,7 +67,8 @@ impl PrivateNetwork {
 
     /// Bytes between a VM's IP packet and the packet that leaves by a transport of that IP version.
     pub fn overhead(&self, transport: IpAddr) -> u16 {
-        self.encapsulation.overhead(transport) + if self.is_encrypted { ESP_OVERHEAD } else { 0 }
+        let tag = if self.tunnels == TunnelMode::Shared { TAG_OVERHEAD } else { 0 };
+        self.encapsulation.overhead(transport) + tag + if self.is_encrypted { ESP_OVERHEAD } else { 0 }
     }
 
     /// Whether it is being handed back.
@@ -80,7 +89,7 @@ impl PrivateNetwork {
 }
 
 /// How one pool takes part in a network.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PoolAttachment {
     /// Which transport of its hosts carries the tunnels.
     pub transport: TransportName,
@@ -92,7 +101,7 @@ pub struct PoolAttachment {
 }
 
 /// Which hosts of a network have a tunnel between them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[derive(strum::Display)]
 #[strum(serialize_all = "snake_case")]
@@ -160,7 +169,7 @@ impl FromStr for Encapsulation {
 }
 
 /// How much redundancy the network's tunnels have.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
 #[derive(strum::Display)]

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    BondMode, BridgeOwner, CompactString, Guard, IpsecDaemon, Name, NetworkId, RowUuid, Shared, SiteBridge,
-    StateVersion, StoredFence, TextMap, VlanPort, Vni, XapiUuid, gateway::patch_name,
+    BondMode, BridgeOwner, CompactString, Guard, IpsecDaemon, Name, NetworkId, Qinq, RowUuid, Shared,
+    SiteBridge, StateVersion, StoredFence, TextMap, TrunkLink, VlanPort, Vni, XapiUuid, gateway::patch_name,
 };
 
 /// A host's OVSDB at one moment. Rows that are not ours appear only as names taken and ports counted.
@@ -57,6 +57,11 @@ pub struct ObservedHost {
     pub site_bridges: BTreeMap<RowUuid, SiteBridge>,
     #[serde(default)]
     pub vlan_ports: BTreeMap<NetworkId, VlanPort>,
+    /// By member. Their ports are not listed in `bridges`.
+    #[serde(default)]
+    pub trunk_links: Shared<BTreeMap<NetworkId, TrunkLink>>,
+    #[serde(default)]
+    pub qinq: Qinq,
     /// Names of all bridges, ports and interfaces that are not ours, nor a pool's bridge of a network of
     /// ours. A target that needs one of them must wait.
     pub foreign_names: BTreeSet<String>,
@@ -66,6 +71,9 @@ impl ObservedHost {
     /// Reuses equal bridges and interfaces of an earlier picture. Both pictures then share them in memory,
     /// and comparing them is cheap.
     pub fn share(&mut self, earlier: &Self) {
+        if self.trunk_links == earlier.trunk_links {
+            self.trunk_links.clone_from(&earlier.trunk_links);
+        }
         for (uuid, bridge) in &mut self.bridges {
             let Some(earlier) = earlier.bridges.get(uuid) else { continue };
             if earlier == bridge {
@@ -163,6 +171,9 @@ pub struct ObservedBridge {
 pub struct BridgeSettings {
     /// `other_config:forward-bpdu`; `None` if the server's schema lacks the column.
     pub forwards_bpdus: Option<bool>,
+    /// `other_config:mac-table-size`.
+    #[serde(default)]
+    pub mac_table_size: Option<u32>,
     /// `stp_enable` or `rstp_enable`.
     pub runs_spanning_tree: bool,
     /// Whether `fail_mode` is `secure`, and none of its controllers is connected.

@@ -5,7 +5,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Refusal, config::scalars, network::is_default};
+use crate::{Refusal, TunnelMode, config::scalars, network::is_default};
 
 /// The settings that apply to all controllers and hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,6 +17,9 @@ pub struct ClusterSettings {
     /// Whether a network is extended to an XCP-ng pool when one of its VMs arrives there.
     #[serde(default, skip_serializing_if = "is_default")]
     pub auto_extend: bool,
+    /// What a new network gets if it can share, and the operator does not choose.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub default_tunnels: TunnelMode,
 }
 
 impl ClusterSettings {
@@ -33,6 +36,7 @@ impl ClusterSettings {
             bfd_budget: change.bfd_budget.unwrap_or(self.bfd_budget),
             mode: change.mode.unwrap_or(self.mode),
             auto_extend: change.auto_extend.unwrap_or(self.auto_extend),
+            default_tunnels: change.default_tunnels.unwrap_or(self.default_tunnels),
         })
     }
 
@@ -41,6 +45,7 @@ impl ClusterSettings {
             bfd_budget: wanted.bfd_budget.filter(|it| *it != self.bfd_budget),
             mode: wanted.mode.filter(|it| *it != self.mode),
             auto_extend: wanted.auto_extend.filter(|it| *it != self.auto_extend),
+            default_tunnels: wanted.default_tunnels.filter(|it| *it != self.default_tunnels),
         }
     }
 
@@ -50,22 +55,24 @@ impl ClusterSettings {
             bfd_budget: Some(self.bfd_budget),
             mode: Some(self.mode),
             auto_extend: Some(self.auto_extend),
+            default_tunnels: Some(self.default_tunnels).filter(|it| !is_default(it)),
         }
     }
 }
 
 impl fmt::Display for ClusterSettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { bfd_budget, mode, auto_extend } = self;
+        let Self { bfd_budget, mode, auto_extend, default_tunnels } = self;
+        let tunnels = if is_default(default_tunnels) { "" } else { ", shared tunnels by default" };
         let auto_extend = if *auto_extend { ", auto-extend on" } else { "" };
-        write!(f, "BFD budget {bfd_budget} packets/s, mode {mode}{auto_extend}")
+        write!(f, "BFD budget {bfd_budget} packets/s, mode {mode}{auto_extend}{tunnels}")
     }
 }
 
 impl Default for ClusterSettings {
     fn default() -> Self {
         // 400 tunnels at the default interval.
-        Self { bfd_budget: 4000, mode: Mode::Active, auto_extend: false }
+        Self { bfd_budget: 4000, mode: Mode::Active, auto_extend: false, default_tunnels: TunnelMode::Own }
     }
 }
 
@@ -92,6 +99,8 @@ pub struct SettingsChange {
     pub mode: Option<Mode>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub auto_extend: Option<bool>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub default_tunnels: Option<TunnelMode>,
 }
 
 /// The cluster-wide settings. An omitted setting keeps its value.
@@ -106,4 +115,6 @@ pub struct SettingsConfig {
     pub mode: Option<Mode>,
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "scalars::optional")]
     pub auto_extend: Option<bool>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub default_tunnels: Option<TunnelMode>,
 }

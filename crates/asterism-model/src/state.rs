@@ -59,6 +59,8 @@ pub struct NetworkState {
     pub(crate) pools: Shared<BTreeMap<PoolId, Pool>>,
     pub(crate) hosts: Shared<BTreeMap<HostId, Host>>,
     pub(crate) networks: Shared<BTreeMap<NetworkId, PrivateNetwork>>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) trunks: Shared<BTreeMap<NetworkId, PrivateNetwork>>,
     pub(crate) topologies: Shared<BTreeMap<NetworkId, Topology>>,
     pub(crate) sessions: BTreeMap<SessionId, Session>,
     pub(crate) events: VecDeque<Arc<Event>>,
@@ -148,6 +150,7 @@ impl NetworkState {
         (1..=self.last_network).contains(&network.0)
     }
 
+    /// By the id of each [owner of tunnels](Self::tunnel_owners).
     pub fn topologies(&self) -> &BTreeMap<NetworkId, Topology> {
         &self.topologies
     }

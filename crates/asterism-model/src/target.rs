@@ -40,6 +40,8 @@ pub struct TargetBridge {
     pub forwards_bpdus: bool,
     /// Set if, and only if, its uplink port has a patch.
     pub vlan: Option<TargetVlan>,
+    /// The [trunk](crate::trunk) that the bridge has a link to. It has no ports then.
+    pub trunk: Option<NetworkId>,
     /// By name.
     pub ports: BTreeMap<CompactString, TargetPort>,
 }

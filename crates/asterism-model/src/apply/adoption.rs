@@ -53,6 +53,7 @@ impl NetworkState {
             pools: spec.pools.iter().map(|(pool, found)| (pool.clone(), attachment(found))).collect(),
             preferred_pool: None,
             gateway: None,
+            tunnels: None,
             is_encrypted: false,
             authentication: Authentication::default(),
             description: String::new(),

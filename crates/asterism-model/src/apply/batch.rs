@@ -31,6 +31,7 @@ impl NetworkState {
         if let Some(identity) = &batch.identity {
             next.reserve_ids(identity, batch.takes_over)?;
         }
+        let last_known = next.last_network;
         let ids = batch.identity.as_ref().filter(|_| self.is_unused());
         let mut detached = next.detach_updated(&batch.steps);
         for Step { resource, operation } in &batch.steps {
@@ -44,6 +45,7 @@ impl NetworkState {
                 next.restore_ids(identity, effect).map_err(|it| it.of(resource))?;
             }
         }
+        next.regroup(last_known);
         Ok(next)
     }
 

@@ -1,8 +1,11 @@
 //! Gives a new cluster the ids of a lost one, so that it finds its bridges and tunnels on the hosts.
 
-use super::timeline::{EPOCHS_PER_TIMELINE, SKIPPED_IDS, next_timeline};
+use super::{
+    timeline::{EPOCHS_PER_TIMELINE, SKIPPED_IDS, next_timeline},
+    trunk::check_sharing,
+};
 use crate::{
-    Adoption, Effect, Host, HostId, NetworkId, NetworkState, Refusal, TimelineCause, Topology,
+    Adoption, Effect, Host, HostId, NetworkId, NetworkState, Refusal, TimelineCause, Topology, TunnelMode,
     config::{Identity, NetworkIdentity, Resource},
 };
 
@@ -86,11 +89,17 @@ impl NetworkState {
                 attachment.adopted.iter().try_for_each(|adopted| self.check_adopted(&pool, adopted))?;
             }
             self.check_encryption(&network)?;
+            check_sharing(&network)?;
         }
-        if let Some(vni) = recorded.vni.filter(|_| network.requested_vni.is_none()) {
+        // The file may have been edited since the export.
+        let is_shared = network.tunnels == TunnelMode::Shared;
+        network.trunk = recorded.trunk.filter(|_| is_shared);
+        let owner = network.trunk.unwrap_or(network.id);
+        let is_needed = is_shared == recorded.trunk.is_some() && !self.topologies.contains_key(&owner);
+        if let Some(vni) = recorded.vni.filter(|_| is_needed && network.requested_vni.is_none()) {
             self.check_vni(Some(vni))?;
             let revision = self.revision;
-            self.topologies.insert(network.id, Topology { revision, ..Topology::empty(vni, network.shape) });
+            self.topologies.insert(owner, Topology { revision, ..Topology::empty(vni, network.shape) });
         }
         self.networks.insert(network.id, network);
         Ok(())

@@ -20,6 +20,7 @@ mod pool;
 mod shape;
 pub mod timeline;
 mod topology;
+mod trunk;
 mod undo;
 
 use std::sync::Arc;
@@ -31,7 +32,7 @@ pub(crate) use self::{
 use crate::{
     ClusterId, ClusterIdentity, Command, Effect, Event, EventKind, FeatureLevel, MemberChange, Name,
     NetworkState, NodeId, Operation, ReencryptedSecret, Refusal, Reply, RequestId, SealedSecret, SessionId,
-    SettingsChange, Timestamp,
+    SettingsChange, SharedEvent, Timestamp,
     event::MAX_EVENTS,
     session::{MAX_IDLE_MS, MAX_SESSIONS, Session},
 };
@@ -75,7 +76,7 @@ impl NetworkState {
     /// The state refuses it.
     pub fn after(&self, operation: &Operation) -> Result<Self, Refusal> {
         let mut next = self.clone();
-        next.dispatch(operation).map(|_| next)
+        next.carry_out(operation).map(|_| next)
     }
 
     fn admit(&self, request: RequestId) -> Result<Option<Reply>, Refusal> {
@@ -90,10 +91,19 @@ impl NetworkState {
     }
 
     fn execute(&mut self, operation: &Operation) -> Reply {
-        match self.dispatch(operation) {
+        match self.carry_out(operation) {
             Ok(effect) => Reply::Applied { revision: self.revision, effect },
             Err(refusal) => Reply::Refused(refusal),
         }
+    }
+
+    fn carry_out(&mut self, operation: &Operation) -> Applied {
+        let (revision, last_known) = (self.revision, self.last_network);
+        let effect = self.dispatch(operation)?;
+        if self.revision != revision {
+            self.regroup(last_known);
+        }
+        Ok(effect)
     }
 
     fn dispatch(&mut self, operation: &Operation) -> Applied {
@@ -287,8 +297,12 @@ impl NetworkState {
     }
 
     fn record(&mut self, kind: EventKind) {
+        self.record_shared(kind, None);
+    }
+
+    fn record_shared(&mut self, kind: EventKind, shared: Option<SharedEvent>) {
         self.last_event = self.last_event.saturating_add(1);
-        self.events.push_back(Arc::new(Event { sequence: self.last_event, at: self.clock, kind }));
+        self.events.push_back(Arc::new(Event { sequence: self.last_event, at: self.clock, shared, kind }));
         while self.events.len() > MAX_EVENTS {
             self.events.pop_front();
         }

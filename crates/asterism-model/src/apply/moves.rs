@@ -28,7 +28,7 @@ impl NetworkState {
             let preferred = HostRef { pool: host.pool.clone(), host: self.host_name(other) };
             return Err(Refusal::OtherHostPreferred { network: network.clone(), preferred });
         }
-        let star = self.topologies.get(&id).and_then(|topology| topology.stars.get(&pool));
+        let star = self.topology(id).and_then(|topology| topology.stars.get(&pool));
         let Some(star) = star else {
             return Err(Refusal::NoStar { network: network.clone(), pool: host.pool.clone() });
         };
@@ -52,8 +52,7 @@ impl NetworkState {
             return Err(Refusal::OtherPoolPreferred { network: network.clone(), preferred });
         }
         let topology = self
-            .topologies
-            .get(&id)
+            .topology(id)
             .filter(|topology| topology.stars.contains_key(&found))
             .ok_or_else(|| Refusal::NoStar { network: network.clone(), pool: pool.clone() })?;
         let is_there = topology.pool_center.as_ref().is_some_and(|choice| choice.holder == found);
@@ -66,8 +65,9 @@ impl NetworkState {
         self.set_topology(id, |topology| topology.next_pool = next)
     }
 
-    /// Changes the moves of an existing topology.
+    /// Changes the moves of the topology that a network uses.
     fn set_topology(&mut self, id: NetworkId, change: impl FnOnce(&mut Topology)) -> Applied {
+        let id = self.owner_id(id);
         let Some(before) = self.topologies.get(&id).cloned() else { return Ok(Effect::Done) };
         let mut after = before.clone();
         change(&mut after);

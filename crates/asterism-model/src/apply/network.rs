@@ -5,12 +5,12 @@ use std::{
     net::{IpAddr, Ipv6Addr},
 };
 
-use super::{Applied, exhausted};
+use super::{Applied, exhausted, trunk::check_sharing};
 use crate::{
     ETHERNET_MTU, Effect, Encapsulation, EventKind, FeatureLevel, Host, HostId, HostRef, Management, Name,
     NetworkChange, NetworkId, NetworkSpec, NetworkState, Pool, PoolAttachment, PoolAttachmentSpec, PoolId,
-    PrivateNetwork, Refusal, Shape, Topology, Transport, TransportName, Vni,
-    target::{MAX_ID, bridge_name},
+    PrivateNetwork, Refusal, Shape, Topology, Transport, TransportName, TunnelMode, Vni, target::bridge_name,
+    trunk,
 };
 
 /// Four times the largest installation that is measured.
@@ -59,8 +59,15 @@ impl NetworkState {
             is_encrypted: spec.is_encrypted,
             authentication: spec.authentication,
             gateway: spec.gateway.clone(),
+            tunnels: spec.tunnels.unwrap_or_default(),
+            trunk: None,
+            vni_number: None,
             revision: self.revision.saturating_add(1),
         };
+        if spec.tunnels.is_none() && network.obstacle_to_sharing().is_none() {
+            network.tunnels = self.settings.default_tunnels;
+        }
+        check_sharing(&network)?;
         self.check_pools(&network)?;
         self.check_shape(None, &network)?;
         self.check_gateway(None, &network)?;
@@ -79,7 +86,7 @@ impl NetworkState {
     /// the id, so other ids are skipped, and existing bridges keep their names.
     fn next_network_id(&self) -> Option<NetworkId> {
         let is_numbered = |id: &NetworkId| bridge_name(*id).ends_with(|last: char| last.is_ascii_digit());
-        let mut free = (self.last_network.saturating_add(1)..=MAX_ID).map(NetworkId);
+        let mut free = (self.last_network.saturating_add(1)..trunk::FIRST_ID).map(NetworkId);
         free.find(|id| self.level < FeatureLevel::NUMBERED_BRIDGES || is_numbered(id))
     }
 
@@ -107,6 +114,7 @@ impl NetworkState {
         if let Some(authentication) = change.authentication {
             network.authentication = authentication;
         }
+        network.tunnels = change.tunnels.unwrap_or(network.tunnels);
         if let Some(gateway) = &change.gateway {
             network.gateway.clone_from(gateway);
         }
@@ -139,6 +147,7 @@ impl NetworkState {
         if network == *before {
             return Ok(Effect::Done);
         }
+        check_sharing(&network)?;
         self.check_pools(&network)?;
         self.check_shape(Some(before), &network)?;
         self.check_gateway(Some(before), &network)?;
@@ -261,6 +270,7 @@ impl NetworkState {
                     encapsulation: network.encapsulation,
                     overhead: network.overhead(transport.address),
                     is_encrypted: network.is_encrypted,
+                    is_shared: network.tunnels == TunnelMode::Shared,
                 });
             }
         }
@@ -394,12 +404,12 @@ impl NetworkState {
 
     /// The VNI that a network has or is promised.
     pub(crate) fn vni_of(&self, network: &PrivateNetwork) -> Option<Vni> {
-        self.topologies.get(&network.id).map(|topology| topology.vni).or(network.requested_vni)
+        self.topology(network.id).map(|topology| topology.vni).or(network.requested_vni)
     }
 
     /// Its VNI, and all other keys of its tunnels.
     pub(crate) fn vnis_of(&self, network: &PrivateNetwork) -> impl Iterator<Item = Vni> {
-        let topology = self.topologies.get(&network.id);
+        let topology = self.topology(network.id);
         let promised = network.requested_vni.filter(|_| topology.is_none());
         topology.into_iter().flat_map(Topology::vnis).chain(promised)
     }

@@ -57,7 +57,7 @@ impl NetworkState {
 
     /// Refuses a network that is a mesh, or is to become one.
     pub(super) fn check_has_centers(&self, network: &PrivateNetwork) -> Result<(), Refusal> {
-        if network.shape == Shape::Mesh || self.topologies.get(&network.id).is_some_and(Topology::is_mesh) {
+        if network.shape == Shape::Mesh || self.topology(network.id).is_some_and(Topology::is_mesh) {
             return Err(Refusal::NetworkIsMesh { network: network.name.clone() });
         }
         Ok(())

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Applied;
 use crate::{
     Cause, Choice, Effect, EventKind, HostId, Name, NetworkId, NetworkState, PoolId, PrivateNetwork, Refusal,
-    Shape, Star, Topology, TopologyPlan, Vni, Wiring, topology::MAX_EVIDENCE,
+    Shape, SharedEvent, Star, Topology, TopologyPlan, Vni, Wiring, topology::MAX_EVIDENCE, trunk::is_trunk,
 };
 
 impl NetworkState {
@@ -36,10 +36,10 @@ impl NetworkState {
     }
 
     fn check_plans(&self, changes: &BTreeMap<NetworkId, TopologyPlan>) -> Result<(), Refusal> {
-        let unplanned = self.networks.values().filter(|network| !changes.contains_key(&network.id));
+        let unplanned = self.tunnel_owners().filter(|network| !changes.contains_key(&network.id));
         let mut vnis: BTreeSet<Vni> = unplanned.flat_map(|network| self.vnis_of(network)).collect();
         for (id, plan) in changes {
-            let Some(network) = self.networks.get(id) else {
+            let Some(network) = self.network_or_trunk(*id).filter(|it| it.trunk.is_none()) else {
                 return Err(Refusal::InvalidPlan {
                     network: id.to_string(),
                     what: "there is no such network".into(),
@@ -137,7 +137,7 @@ impl NetworkState {
     }
 
     pub(super) fn record_elections(&mut self, id: NetworkId, before: Option<&Topology>, after: &Topology) {
-        let Some(network) = self.networks.get(&id).map(|network| network.name.clone()) else { return };
+        let Some(network) = self.network_or_trunk(id).map(|network| network.name.clone()) else { return };
         let mut events = Vec::new();
         if before.is_none() {
             events.push(EventKind::VniAllocated { network: network.clone(), vni: after.vni });
@@ -178,8 +178,10 @@ impl NetworkState {
                 cause: next_after.map(|(_, cause)| cause),
             });
         }
+        let others = u32::try_from(self.members_of(id).skip(1).count()).unwrap_or(u32::MAX);
+        let shared = is_trunk(id).then_some(SharedEvent { trunk: id, others });
         for event in events {
-            self.record(event);
+            self.record_shared(event, shared);
         }
     }
 

@@ -54,7 +54,7 @@ impl NetworkState {
             return Err(Refusal::NetworkNotDeleted { name: name.clone() });
         }
         let deleted = from.cloned().or_else(|| Some(self.restorable(self.deleted_named(name).next()?)));
-        let Some(DeletedNetwork { spec, mut identity, .. }) =
+        let Some(DeletedNetwork { mut spec, mut identity, .. }) =
             deleted.filter(|it| self.has_known(it.identity.id))
         else {
             let known: BTreeSet<Name> = self.deleted.iter().map(|it| it.spec.name.clone()).collect();
@@ -65,6 +65,8 @@ impl NetworkState {
         };
         // The planner allocates it again. It also knows the keys that other software has taken since.
         identity.vni = None;
+        identity.trunk = None;
+        spec.tunnels.get_or_insert_default();
         let mut next = self.clone();
         let created = next.insert_network(&spec)?;
         next.restore_network_ids(&identity, created)?;
@@ -80,7 +82,7 @@ impl NetworkState {
     /// Two shapes under one VNI would deliver frames twice.
     fn conversion_of(&self, id: NetworkId, spec: &NetworkSpec) -> Option<Topology> {
         let &DeletedNetwork { ref identity, wiring, temporary_vni, .. } =
-            self.deleted.iter().find(|it| it.identity.id == id)?;
+            self.deleted.iter().find(|it| it.identity.id == id && it.identity.trunk.is_none())?;
         let vni = identity.vni.filter(|vni| spec.vni.is_none_or(|requested| requested == *vni))?;
         self.check_vni(Some(vni)).and(self.check_vni(temporary_vni)).ok()?;
         (wiring != Wiring::of(spec.shape) || temporary_vni.is_some()).then(|| Topology {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::{Configuration, Impact, Resource, impact};
-use crate::{Name, NetworkId, NetworkState, PrivateNetwork, Shape};
+use crate::{Name, NetworkId, NetworkState, PrivateNetwork, Shape, TunnelMode};
 
 /// The change of one resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -117,7 +117,9 @@ impl Change {
         let (action, fields) = match (before, after) {
             (_, None) => (Action::Remove, Vec::new()),
             (None, Some(new)) => (Action::Create, changed_fields(&Value::Null, &new)),
-            (Some(old), Some(new)) => (Action::Update, changed_fields(&with_shape(old), &with_shape(new))),
+            (Some(old), Some(new)) => {
+                (Action::Update, changed_fields(&with_defaults(old), &with_defaults(new)))
+            }
         };
         Self {
             resource: resource.clone(),
@@ -140,10 +142,13 @@ fn withdrawal(
     (!left.is_empty()).then_some((old.id, left))
 }
 
-/// Files omit the default shape, but a conversion shows both shapes.
-fn with_shape(mut resource: Value) -> Value {
+/// Files omit these defaults, but a change shows both values.
+fn with_defaults(mut resource: Value) -> Value {
     if let Some(fields) = resource.as_object_mut() {
         fields.entry("shape").or_insert_with(|| Shape::Stars.to_string().into());
+        for field in ["tunnels", "default_tunnels"] {
+            fields.entry(field).or_insert_with(|| TunnelMode::Own.to_string().into());
+        }
     }
     resource
 }

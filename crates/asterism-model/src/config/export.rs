@@ -7,7 +7,7 @@ use super::{
     AttachmentConfig, Configuration, HostConfig, NetworkConfig, PoolConfig, Resource, TransportConfig,
     TrustConfig, XapiConfig,
 };
-use crate::{Host, NetworkState, Pool, PrivateNetwork, Transport, XapiTrust, hex};
+use crate::{Host, NetworkState, Pool, PrivateNetwork, Transport, TunnelMode, XapiTrust, hex};
 
 impl Configuration {
     /// The current configuration, sorted by name, without `identity`. Pools, hosts and networks that are
@@ -118,6 +118,10 @@ impl NetworkConfig {
             pools: pools.collect(),
             preferred_pool: network.preferred_pool.map(|pool| state.pool_name(pool)),
             gateway: network.gateway.clone(),
+            // Without sharing, this is what older versions export.
+            tunnels: [network.tunnels, state.settings.default_tunnels]
+                .contains(&TunnelMode::Shared)
+                .then_some(network.tunnels),
         }
     }
 }

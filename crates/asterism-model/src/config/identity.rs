@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     AdoptedNetwork, ClusterId, HostId, Name, NetworkId, NetworkState, PrivateNetwork, Shape, Vni, XapiUuid,
     target::MAX_ID,
+    trunk::{block_of, is_trunk},
 };
 
 /// Leaves most epochs for later timelines.
@@ -36,6 +37,9 @@ pub struct NetworkIdentity {
     pub vni: Option<Vni>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub adoption: Option<AdoptionIdentity>,
+    /// The id of its shared tunnels.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trunk: Option<NetworkId>,
 }
 
 /// The objects of Xen Orchestra that an adopted network uses.
@@ -71,6 +75,16 @@ impl Identity {
         if let Some((name, _)) = self.networks.iter().find(|(_, network)| is_mesh(network)) {
             return Err(format!("adopted network `{name}` can't be a mesh; expected stars or one_star"));
         }
+        let mut blocks = BTreeMap::new();
+        for (name, network) in &self.networks {
+            let (Some(trunk), block) = (network.trunk, block_of(network.id)) else { continue };
+            if !is_trunk(trunk) || *blocks.entry(trunk).or_insert(block) != block {
+                return Err(format!(
+                    "trunk {} of network `{name}` is invalid; expected the exported one",
+                    trunk.0
+                ));
+            }
+        }
         check_ids("host", self.hosts.values().map(|id| id.0), self.last_host_id)?;
         check_ids("network", self.networks.values().map(|network| network.id.0), self.last_network_id)
     }
@@ -85,7 +99,7 @@ impl NetworkIdentity {
             shape: network.shape,
             pools: pools.collect(),
         });
-        Self { id: network.id, vni: state.vni_of(network), adoption }
+        Self { id: network.id, vni: state.vni_of(network), adoption, trunk: network.trunk }
     }
 }
 

@@ -6,6 +6,8 @@ use super::HostConfig;
 use crate::{Gateway, Host, HostId, HostRef, Listing, NetworkId, NetworkState, PoolId, PrivateNetwork};
 
 const REBUILT: &str = "traffic pauses while tunnels are rebuilt";
+const MOVED: &str = "traffic pauses for less than 1 s while the network moves to other tunnels";
+const MOVED_TO_NEW: &str = "traffic pauses for up to 3 s while the network moves to new tunnels";
 
 /// One effect on a group of VMs.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,7 +62,10 @@ pub(super) fn of_network(
     if new.mtu < old.mtu {
         impacts.push(impact(None, &format!("VMs need an MTU of at most {}", new.mtu), false));
     }
-    if old.shape != new.shape {
+    if old.trunk != new.trunk {
+        let are_running = new.trunk.is_some_and(|trunk| state.topologies.contains_key(&trunk));
+        impacts.push(impact(None, if are_running { MOVED } else { MOVED_TO_NEW }, false));
+    } else if old.shape != new.shape {
         impacts.push(impact(None, "traffic pauses briefly twice during the conversion", false));
     }
     if old.is_encrypted && !new.is_encrypted {

@@ -10,9 +10,9 @@ use super::{
     Step, TransportConfig,
 };
 use crate::{
-    DeletedNetwork, Host, HostChange, HostSpec, Name, NetworkChange, NetworkSpec, NetworkState, Operation,
-    PoolAttachmentSpec, PrivateNetwork, Refusal, SettingsChange, Shape, Transport, TransportChange,
-    pool::Standing,
+    DeletedNetwork, FeatureLevel, Host, HostChange, HostSpec, Name, NetworkChange, NetworkSpec, NetworkState,
+    Operation, PoolAttachmentSpec, PrivateNetwork, Refusal, SettingsChange, Shape, Transport,
+    TransportChange, TunnelMode, pool::Standing,
 };
 
 /// The order of steps. Each phase frees or creates what later phases need.
@@ -197,12 +197,14 @@ impl Steps<'_> {
             return self.update_network(resource, wanted, current);
         }
         let (state, network) = (self.state, wanted.name.clone());
+        let mut spec = wanted.spec()?;
+        // Older versions do not know the field.
+        spec.tunnels.take_if(|it| *it == TunnelMode::Own && state.level < FeatureLevel::SHARED_TUNNELS);
         let exported = self.exported(wanted)?;
         let operation = match exported.map(|identity| (state.networks().get(&identity.id), identity)) {
-            Some((None, identity)) => Operation::RestoreNetwork {
-                network,
-                from: Some(DeletedNetwork::new(wanted.spec()?, identity).into()),
-            },
+            Some((None, identity)) => {
+                Operation::RestoreNetwork { network, from: Some(DeletedNetwork::new(spec, identity).into()) }
+            }
             // If the other name stays, the file is a copy that defines a further network.
             Some((Some(other), _)) if self.removed.remove(&Resource::Network(other.name.clone())) => {
                 self.push(
@@ -212,7 +214,7 @@ impl Steps<'_> {
                 );
                 return self.update_network(resource, wanted, other);
             }
-            Some((Some(_), _)) | None => Operation::CreateNetwork(wanted.spec()?),
+            Some((Some(_), _)) | None => Operation::CreateNetwork(spec),
         };
         self.push(Phase::CreateNetworks, resource, operation);
         Ok(())
@@ -272,6 +274,7 @@ impl Steps<'_> {
             prefer_hosts: BTreeMap::new(),
             prefer_pool: changed(&current.preferred_pool, &wanted.preferred_pool).or(dangling.map(Some)),
             gateway: changed(&current.gateway, &wanted.gateway).filter(Option::is_some),
+            tunnels: wanted.tunnels.filter(|it| *it != current.tunnels.unwrap_or_default()),
         };
         // Another network of the file may take its VLAN.
         if current.gateway.is_some() && current.gateway != wanted.gateway {
@@ -316,6 +319,7 @@ impl NetworkConfig {
             is_encrypted: self.is_encrypted,
             authentication: self.authentication,
             gateway: self.gateway.clone(),
+            tunnels: self.tunnels,
         })
     }
 }

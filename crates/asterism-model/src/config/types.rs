@@ -14,7 +14,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 use super::{Identity, NAME_PATTERN, scalars};
 use crate::{
     Authentication, CertificateFingerprint, Datapath, Detection, ETHERNET_MTU, Encapsulation, Gateway,
-    HostRef, Name, OvsdbEndpoint, Resilience, Shape, TransportName, Vni, XapiAccess, XapiAddress, XapiTrust,
+    HostRef, Name, OvsdbEndpoint, Resilience, Shape, TransportName, TunnelMode, Vni, XapiAccess, XapiAddress,
+    XapiTrust,
     apply::{MAX_DESCRIPTION, MIN_MTU, TRANSPORT_MTU},
     network::is_default,
     pool::Standing,
@@ -158,6 +159,9 @@ pub struct NetworkConfig {
     pub preferred_pool: Option<Name>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gateway: Option<Gateway>,
+    /// If omitted, a network keeps its tunnels, and a new one gets the cluster's default if it can share.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tunnels: Option<TunnelMode>,
 }
 
 /// The shapes that an operator can choose.

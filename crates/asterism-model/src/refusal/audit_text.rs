@@ -77,6 +77,7 @@ impl Refusal {
                 encapsulation,
                 max,
                 is_encrypted,
+                is_shared: false,
             } => format!(
                 "mtu: the {mtu} of network `{network}` are more than transport `{transport}` of host \
                  `{host}` carries: its MTU of {transport_mtu} less {overhead} bytes of {encapsulation}{} \

@@ -154,8 +154,9 @@ pub enum Refusal {
     MixedIpVersions { network: Name, host: HostRef, version: u8 },
     #[error(
         "mtu: {mtu} is too large for network `{network}`: on transport `{transport}` of host `{host}`, \
-         the MTU of {transport_mtu} less {overhead} bytes of {encapsulation}{} leaves {max}",
-        and_ipsec(.is_encrypted)
+         the MTU of {transport_mtu} less {overhead} bytes of {encapsulation}{}{} leaves {max}",
+        and_ipsec(.is_encrypted),
+        if *.is_shared { " and the tag of shared tunnels" } else { "" }
     )]
     MtuTooLarge {
         network: Name,
@@ -168,6 +169,8 @@ pub enum Refusal {
         overhead: u16,
         #[serde(default, skip_serializing_if = "is_default")]
         is_encrypted: bool,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_shared: bool,
     },
     #[error("encrypted: the cluster has no secret for tunnel keys yet; try again")]
     NoTunnelSecret,
@@ -262,6 +265,8 @@ pub enum Refusal {
     MeshTooLarge { network: Name, hosts: usize, limit: usize },
     #[error("gateway of network `{network}`: {why}")]
     GatewayImpossible { network: Name, why: String },
+    #[error("tunnels: network `{network}` can't share, since {why}; expected `own`")]
+    CannotShare { network: Name, why: String },
     #[error("network `{network}` is being released; it can't be changed any more")]
     NetworkReleasing { network: Name },
     #[error("{setting}: {value} is out of range; expected {min} to {max}")]

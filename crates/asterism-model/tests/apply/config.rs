@@ -31,14 +31,14 @@ fn request(wanted: Value) -> Request {
 }
 
 /// A request for the current configuration, with replacements in its JSON.
-fn edited(world: &World, edits: &[(&str, &str)]) -> Request {
+pub(super) fn edited(world: &World, edits: &[(&str, &str)]) -> Request {
     let text = serde_json::to_string(&Configuration::of(&world.state)).unwrap();
     let text = edits.iter().fold(text, |text, (old, new)| text.replace(old, new));
     request(serde_json::from_str(&text).unwrap())
 }
 
 /// A request that restores the state in a new cluster, as its leader would prepare it.
-fn restoring(state: &NetworkState) -> Request {
+pub(super) fn restoring(state: &NetworkState) -> Request {
     let accesses = state.pools().values().filter_map(|pool| {
         let xapi = pool.xapi()?.clone();
         let tested = TestedAccess { access: xapi.access, inventory: xapi.inventory?, has_new_password: true };
@@ -61,7 +61,7 @@ fn command(world: &World, request: &Request) -> Command {
 }
 
 /// `World` checks that the result is valid, and that a refusal changes nothing.
-fn apply(world: &mut World, request: &Request) -> Result<(), String> {
+pub(super) fn apply(world: &mut World, request: &Request) -> Result<(), String> {
     let predicted = plan(&world.state, request).map_err(|error| error.to_string())?.outcome.map(drop);
     let result = match world.apply(&command(world, request)) {
         Reply::Applied { .. } => Ok(()),
@@ -71,7 +71,7 @@ fn apply(world: &mut World, request: &Request) -> Result<(), String> {
     result.map_err(|refusal| refusal.to_string())
 }
 
-fn run(world: &mut World, line: &str) {
+pub(super) fn run(world: &mut World, line: &str) {
     let reply = world.apply(&script::parse(line, &world.state));
     assert!(matches!(reply, Reply::Applied { .. }), "{line}: {reply:?}");
 }

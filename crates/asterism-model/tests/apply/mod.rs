@@ -13,4 +13,5 @@ mod refusals;
 mod session;
 mod timeline;
 mod transcripts;
+mod trunk;
 mod undo;

@@ -156,6 +156,14 @@ pub const SITES: &str = r#"
     json {"set_bfd_multiplier":{"link":[2,3],"epoch":1,"multiplier":10}}
     json {"set_bfd_multiplier":{"link":[2,3],"epoch":1,"multiplier":null}}
     remove-pool p3
+    json {"change_settings":{"default_tunnels":"shared"}}
+    network a p1
+    network b p1
+    network c p1
+    network d p1
+    json {"adopt_topology":{"epoch":1,"based_on":13,"changes":{"58786561":{"vni":1,"stars":{},"pool_center":null}}}}
+    update c tunnels=own
+    delete d
 "#;
 
 /// What level 2 enables.

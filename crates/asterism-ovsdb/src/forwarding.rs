@@ -14,6 +14,9 @@ use crate::{
 /// The key of `Bridge.other_config` that makes a bridge forward link-local frames.
 pub(crate) const BPDU_KEY: &str = "forward-bpdu";
 
+/// The key of `Bridge.other_config` with the number of addresses that a bridge learns.
+pub(crate) const MAC_TABLE_KEY: &str = "mac-table-size";
+
 /// The keys of `Port.other_config` that exempt a port from multicast snooping. Without them a switch sends no
 /// membership report into a tunnel, so other hosts never learn of a group's members.
 pub(crate) const SNOOPING_KEYS: [&str; 2] = ["mcast-snooping-flood", "mcast-snooping-flood-reports"];
@@ -33,6 +36,7 @@ pub(crate) fn settings(replica: &Replica, schema: &Schema, bridge: &Row) -> Brid
         forwards_bpdus: schema
             .has(Table::Bridge, "other_config")
             .then(|| bridge.get("other_config", BPDU_KEY) == Some("true")),
+        mac_table_size: bridge.get("other_config", MAC_TABLE_KEY).and_then(|size| size.parse().ok()),
         runs_spanning_tree: bridge.boolean("stp_enable") || bridge.boolean("rstp_enable"),
         has_lost_controller: bridge.text("fail_mode") == "secure"
             && controllers.peek().is_some()
@@ -46,13 +50,17 @@ pub(crate) fn settings(replica: &Replica, schema: &Schema, bridge: &Row) -> Brid
 /// See [`asterism_model::ObservedPort::needs_reset`].
 pub(crate) fn needs_reset(replica: &Replica, bridge: &Row, port: &Row) -> bool {
     let mut interfaces = replica.referred(port, "interfaces", Table::Interface);
-    let lacks = |key: &&str| port.get("other_config", key) != Some("true");
     port.integer("tag").is_some()
         || !port.text("vlan_mode").is_empty()
         || port.integers("trunks").any(|vlan| vlan != BLOCKING_VLAN)
         || port.integer("bond_updelay").is_some_and(|delay| delay != 0)
         || interfaces.any(|(_, interface)| interface.integer("cfm_mpid").is_some())
-        || bridge.boolean("mcast_snooping_enable") && SNOOPING_KEYS.iter().any(lacks)
+        || lacks_snooping_keys(bridge, port)
+}
+
+pub(crate) fn lacks_snooping_keys(bridge: &Row, port: &Row) -> bool {
+    let lacks = |key: &&str| port.get("other_config", key) != Some("true");
+    bridge.boolean("mcast_snooping_enable") && SNOOPING_KEYS.iter().any(lacks)
 }
 
 /// See [`asterism_model::ObservedHost::largest_mtu`]. OVSDB has no IP addresses, so any of these bridges may

@@ -42,6 +42,7 @@ mod serving;
 pub mod tls;
 pub mod traffic;
 pub mod transaction;
+mod trunk;
 pub mod value;
 
 pub use asterism_model::Backoff;

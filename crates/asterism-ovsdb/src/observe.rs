@@ -14,6 +14,7 @@ use asterism_model::{
     gateway::{announcer_name, patch_name, vlan_port_name},
     state_version::STATE_KEY,
     target::{CERTIFIED_OPTION, NETWORK_KEY, POOL_KEY, SECRET_OPTION, bridge_network},
+    trunk::is_trunk,
 };
 
 use crate::{
@@ -25,6 +26,7 @@ use crate::{
     row::Row,
     schema::{Schema, Table},
     secret::without_secret,
+    trunk::{member_of_end, qinq, trunk_links},
 };
 
 /// The only VLAN in `Port.trunks` of a blocked port. IEEE 802.1Q reserves it, so no VM's traffic has it. The
@@ -63,6 +65,8 @@ pub fn observe(replica: &Replica, schema: &Schema, picture: u64) -> Option<Obser
         pool_bridges: pool_bridges(replica),
         site_bridges: site_bridges(replica),
         vlan_ports: vlan_ports(replica),
+        trunk_links: trunk_links(replica).into(),
+        qinq: qinq(row, schema),
         foreign_names: view.foreign_names(),
         bridges: bridges
             .into_iter()
@@ -143,7 +147,7 @@ pub const FALLBACK_KEY: &str = "lacp-fallback-ab";
 pub const PRIMARY_KEY: &str = "bond-primary";
 
 /// The key of `Port.other_config` for the type of a QinQ tunnel's outer tag (Open vSwitch 2.8 and later). It
-/// has no meaning on our ports, but a change makes the switch flush the port's learned addresses.
+/// has no meaning on tunnels, but a change makes the switch flush the port's learned addresses.
 pub const FORGETTING_KEY: &str = "qinq-ethtype";
 
 /// An entry of `Interface.options` that is added or removed to make the switch check all its ports again.
@@ -227,13 +231,13 @@ impl View<'_> {
             foreign_ports: ports.iter().filter(|(_, port)| !is_ours(port)).count(),
             guests: ports
                 .iter()
-                .filter(|(_, port)| network.is_some() && !is_ours(port))
+                .filter(|(_, port)| network.is_some_and(|id| !is_trunk(id)) && !is_ours(port))
                 .flat_map(|(_, port)| self.interfaces(port).map(move |(_, interface)| (port, interface)))
                 .filter_map(|(port, interface)| guest(port, interface, owner))
                 .collect(),
             ports: ports
                 .into_iter()
-                .filter(|(_, port)| is_ours(port))
+                .filter(|(_, port)| is_ours(port) && member_of_end(port).is_none())
                 .filter(|(_, port)| network.is_some() || vlan_port_of(self.replica, port).is_none())
                 .map(|(uuid, port)| (uuid, self.port(row, port)))
                 .collect(),

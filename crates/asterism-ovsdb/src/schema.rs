@@ -68,6 +68,7 @@ impl Table {
                 "bond_downdelay",
                 "bond_mode",
                 "bond_updelay",
+                "cvlans",
                 "lacp",
                 "other_config",
                 "protected",

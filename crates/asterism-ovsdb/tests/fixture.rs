@@ -168,6 +168,7 @@ pub fn bridge(network: u32, peers: &[u32]) -> TargetBridge {
         datapath: Datapath::Netdev,
         mtu: 1450,
         forwards_bpdus: true,
+        trunk: None,
         ports: peers.iter().map(|peer| port(network, *peer)).map(|port| (port.name.clone(), port)).collect(),
         vlan: None,
     }

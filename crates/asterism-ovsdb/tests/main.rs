@@ -21,3 +21,4 @@ mod scripted;
 mod switch;
 mod tls;
 mod transact;
+mod trunk;

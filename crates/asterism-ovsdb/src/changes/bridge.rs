@@ -1,12 +1,15 @@
 //! Whole bridges: made, removed, changed.
 
-use asterism_model::{BridgeChange, BridgeOwner, BridgeRemoval, RowUuid, TargetBridge};
+use asterism_model::{
+    BridgeChange, BridgeOwner, BridgeRemoval, RowUuid, TargetBridge,
+    trunk::{MAC_TABLE_SIZE, is_trunk},
+};
 use serde_json::{Map, Value, json};
 
 use super::{Builder, ChangeRefusal, mark};
 use crate::{
     fencing::this,
-    forwarding::BPDU_KEY,
+    forwarding::{BPDU_KEY, MAC_TABLE_KEY},
     observe::{carried, is_ours},
     plugin::pool_networks,
     schema::Table,
@@ -62,7 +65,8 @@ impl Builder<'_> {
             "ports": ["set", ports],
         });
         if bridge.forwards_bpdus && self.knows(Table::Bridge, "other_config") {
-            row["other_config"] = map_json([(BPDU_KEY, "true")]);
+            let size = is_trunk(bridge.network).then(|| (MAC_TABLE_KEY, MAC_TABLE_SIZE.to_string()));
+            row["other_config"] = map_json([(BPDU_KEY, "true".to_owned())].into_iter().chain(size));
         }
         let row = self.insert(Table::Bridge, &bridge.name, row);
         self.mutate(
@@ -85,6 +89,10 @@ impl Builder<'_> {
         if let Some(forwards) = change.forwards_bpdus {
             let what = format!("setting {BPDU_KEY} on {what}");
             self.configure(Table::Bridge, change.bridge, BPDU_KEY, forwards.then_some("true"), what);
+        }
+        if let Some(size) = change.mac_table_size {
+            let what = format!("setting {MAC_TABLE_KEY} on {what}");
+            self.configure(Table::Bridge, change.bridge, MAC_TABLE_KEY, Some(&size.to_string()), what);
         }
         if change.ends_spanning_tree {
             let known = ["stp_enable", "rstp_enable"].into_iter().filter(|it| self.knows(Table::Bridge, it));

@@ -73,6 +73,6 @@ fn beacon_session(mac: &str) -> Value {
     ])
 }
 
-fn patch(network: NetworkId, name: &str, peer: &str) -> Value {
+pub(super) fn patch(network: NetworkId, name: &str, peer: &str) -> Value {
     json!({ "name": name, "type": "patch", "options": map_json([("peer", peer)]), "external_ids": mark(network) })
 }

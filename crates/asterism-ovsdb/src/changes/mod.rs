@@ -20,6 +20,7 @@ mod bridge;
 mod gateway;
 mod plugin_rows;
 mod port;
+mod trunk;
 
 use std::collections::BTreeSet;
 
@@ -124,6 +125,10 @@ impl Builder<'_> {
         }
         for (network, place) in &diff.add_vlan_ports {
             self.add_vlan_port(*network, place)?;
+        }
+        self.add_trunk_links(diff)?;
+        for (member, end) in &diff.flush_link_ends {
+            self.flush_link_end(*member, end)?;
         }
         for change in &diff.change_bridges {
             self.change_bridge(change)?;

@@ -25,8 +25,9 @@ impl TunnelStates<'_> {
         let (evidence, uplinks) = (self.election.evidence, self.fabric().uplinks(center));
         let lost = latest(uplinks.iter().map(|uplink| evidence.lost_since(center.id, *uplink)))?;
         let working = || uplinks.into_iter().filter(|uplink| self.election.failure(*uplink).is_none());
-        let ends =
-            working().flat_map(|uplink| [[center.id, uplink], [uplink, center.id], [standby.id, uplink]]);
+        let ends = working().flat_map(|uplink| {
+            [[center.id, uplink], [uplink, center.id], [standby.id, uplink], [uplink, standby.id]]
+        });
         let lost = latest(ends.map(|end| self.watched_since(end)))?.max(lost);
 
         let proven = |uplink| self.proven_from(standby, uplink, lost);

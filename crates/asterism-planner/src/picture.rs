@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, net::IpAddr, ops::Deref, sync::Arc};
 
 use asterism_model::{
-    BfdState, HostId, NetworkId, ObservedBridge, ObservedHost, ObservedPort, RowUuid,
+    BfdState, HostId, NetworkId, ObservedBridge, ObservedHost, ObservedPort, RowUuid, Shared,
     target::{is_carrier_network, tunnel_peer},
 };
 
@@ -113,6 +113,11 @@ impl Picture {
         self.places_of(network).filter_map(|(.., uuid)| self.shown.bridges.get(uuid)).map(|bridge| &**bridge)
     }
 
+    /// The bridges with our ports. Networks that share tunnels have none.
+    pub fn wired_bridges(&self) -> impl Iterator<Item = (&RowUuid, &Shared<ObservedBridge>)> {
+        self.places.iter().filter_map(|(.., uuid)| self.shown.bridges.get_key_value(uuid))
+    }
+
     /// Our ports of one network.
     pub fn ports_of(&self, network: NetworkId) -> impl Iterator<Item = (RowUuid, &ObservedPort)> {
         let ports = self.bridges_of(network).flat_map(|bridge| &bridge.ports);
@@ -156,6 +161,20 @@ impl Picture {
     pub fn unfinished(&self) -> impl Iterator<Item = NetworkId> {
         self.contents.iter().flat_map(|contents| &contents.unfinished).copied()
     }
+}
+
+/// The bridges of one picture that another does not share, each with its counterpart there.
+pub(crate) fn unshared_bridges<'a>(
+    one: &'a ObservedHost,
+    other: &'a ObservedHost,
+) -> impl Iterator<Item = (&'a ObservedBridge, Option<&'a ObservedBridge>)> {
+    let mut others = other.bridges.iter().peekable();
+    one.bridges.iter().filter_map(move |(uuid, bridge)| {
+        // Both are sorted.
+        while others.next_if(|(it, _)| *it < uuid).is_some() {}
+        let other = others.next_if(|(it, _)| *it == uuid).map(|(_, other)| other);
+        (!other.is_some_and(|other| other.is_one_with(bridge))).then(|| (&**bridge, other.map(|it| &**it)))
+    })
 }
 
 impl Contents {

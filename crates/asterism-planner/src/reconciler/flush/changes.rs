@@ -1,12 +1,15 @@
 //! The changes of rows for a job.
 
+use std::collections::BTreeSet;
+
 use asterism_model::{
-    Beacon, HostDiff, HostId, PortChange, RowUuid,
+    Beacon, CompactString, HostDiff, HostId, NetworkId, PortChange, RowUuid,
     gateway::{announcer_name, vlan_port_name},
+    trunk::{is_trunk, member_end_name, trunk_end_name},
 };
 
 use super::jobs::{Job, addresses, exit};
-use crate::{diff::Difference, evidence::View, reconciler::hosts::Lanes};
+use crate::{Picture, diff::Difference, evidence::View, reconciler::hosts::Lanes};
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Progress {
@@ -22,6 +25,18 @@ pub fn add(lanes: &Lanes, view: View<'_>, job: &Job, found: &mut Difference) -> 
     let has_beacon = || view.uplink().is_some_and(|(_, port)| port.has_beacon);
     let changes = match job {
         Job::Flush(peer) => return add_flush(view, *peer, found),
+        Job::FlushMembers => {
+            let with_vms = view.picture.bridges.values().filter(|bridge| !bridge.guests.is_empty());
+            let links = &view.picture.trunk_links;
+            let is_member = |id: &NetworkId| links.get(id).is_some_and(|link| link.trunk == Some(network));
+            return flush_ends(
+                view,
+                with_vms.filter_map(|it| it.network).filter(is_member),
+                member_end_name,
+                found,
+            );
+        }
+        Job::FlushLink => return flush_ends(view, [network], trunk_end_name, found),
         // The other jobs change the uplink, so each needs a transaction of its own.
         _ if found.scope.contains(network) => return Progress::Later,
         Job::StopBeacon if has_beacon() => at_root(view, |patch| Beacon::Stop { patch }),
@@ -64,6 +79,44 @@ fn add_flush(view: View<'_>, peer: HostId, found: &mut Difference) -> Progress {
     }
     found.scope.add(view.network);
     Progress::Sent
+}
+
+fn flush_ends(
+    view: View<'_>,
+    members: impl IntoIterator<Item = NetworkId>,
+    name: fn(NetworkId) -> CompactString,
+    found: &mut Difference,
+) -> Progress {
+    let removed = BTreeSet::from_iter(found.diff.remove_ports.iter().map(|removal| removal.port));
+    let ends = members.into_iter().filter_map(|member| {
+        let end = view.picture.trunk_links.get(&member)?.ends.iter().find(|end| end.name == name(member))?;
+        (!removed.contains(&end.port)).then(|| (member, end.clone()))
+    });
+    let ends = Vec::from_iter(ends);
+    if ends.is_empty() {
+        return Progress::Needless;
+    }
+    found.diff.flush_link_ends.extend(ends);
+    found.scope.add(view.network);
+    Progress::Sent
+}
+
+/// The trunks in which these changes flush, reverse or remove a port.
+pub fn rewired_trunks(picture: &Picture, Difference { diff, .. }: &Difference) -> BTreeSet<NetworkId> {
+    let flushes = |it: &&PortChange| {
+        it.forgets || it.is_protected.or(it.is_blocked).is_some() || !it.remove_interfaces.is_empty()
+    };
+    let removed = diff
+        .remove_ports
+        .iter()
+        .filter_map(|it| picture.bridges.get(&it.bridge)?.ports.get(&it.port)?.network);
+    diff.change_ports
+        .iter()
+        .filter(flushes)
+        .map(|change| change.network)
+        .chain(removed)
+        .filter(|id| is_trunk(*id))
+        .collect()
 }
 
 /// Flush and announcement share a transaction. Between two, the switch could learn an outdated address again.

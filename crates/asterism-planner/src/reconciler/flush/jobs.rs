@@ -31,6 +31,11 @@ pub enum Job {
     },
     /// Flushes the port with the tunnel to this peer.
     Flush(HostId),
+    /// Follows each flush in a trunk. A member's bridge may have learned its own VMs on its link, from the
+    /// frames that misled the trunk. Only members with VMs are flushed.
+    FlushMembers,
+    /// Flushes the trunk's end of this member's link.
+    FlushLink,
 }
 
 impl Job {
@@ -67,7 +72,8 @@ pub fn of(
     let both_paths =
         |host, left| paths.outdated_ports(network, host, left, down_since).into_iter().map(flush);
     let all_ports = |host| {
-        let peers = lanes.view(network, host).into_iter().flat_map(View::peers);
+        let peers =
+            lanes.picture(host).into_iter().flat_map(move |picture| View { picture, network }.peers());
         peers.map(move |peer| (host, Job::Flush(peer)))
     };
     Some(match cause {
@@ -95,9 +101,12 @@ pub fn of(
         Cause::VmLeft(host) | Cause::VmLeftAgain(host) => {
             // A host that does not answer gets its job when it returns.
             let hosts =
-                state.networks().get(&network).into_iter().flat_map(|mesh| state.participants_of(mesh));
+                state.network_or_trunk(network).into_iter().flat_map(|mesh| state.participants_of(mesh));
             hosts.filter(|peer| peer.id != host).map(|peer| (peer.id, Job::Flush(host))).collect()
         }
+        Cause::Rejoined => lanes.hosts().into_iter().flat_map(all_ports).collect(),
+        Cause::VmUnplugged(host) => vec![(host, Job::FlushLink)],
+        Cause::Rewired => Vec::new(),
         Cause::TemporaryVni(host, _) => all_ports(host).collect(),
         Cause::Unreported { host, peer } => vec![(host, Job::Flush(peer))],
         // The gateway has just been removed. Nothing is announced, but the hosts still need their flush.

@@ -14,16 +14,18 @@
 
 mod changes;
 mod jobs;
+mod partitions;
 mod paths;
 mod triggers;
 
 use std::collections::BTreeMap;
 
-use asterism_model::{HostId, NetworkId, NetworkState};
+use asterism_model::{HostId, NetworkId, NetworkState, trunk::is_trunk};
 
 use self::{
     changes::Progress,
     jobs::Job,
+    partitions::Partitions,
     paths::Paths,
     triggers::{Cause, Due, Trigger},
 };
@@ -36,6 +38,7 @@ use crate::{Picture, Tick, diff::Difference, evidence::View, scope::Scope, timin
 #[derive(Default)]
 pub struct Flushes {
     paths: Paths,
+    partitions: Partitions,
     triggers: BTreeMap<Trigger, Due>,
     jobs: BTreeMap<HostId, BTreeMap<NetworkId, Jobs>>,
     /// How many jobs were queued.
@@ -55,6 +58,12 @@ struct Queued {
 impl Flushes {
     pub fn observe(&mut self, state: &NetworkState, lanes: &mut Lanes, seen @ Seen { host, .. }: Seen<'_>) {
         let left = self.paths.observe(state, seen);
+        for network in self.partitions.observe(seen, left.iter().map(|(network, _)| *network)) {
+            self.schedule(
+                Trigger { network, cause: Cause::Rejoined },
+                Due::At(seen.now + timing::RELEARNING),
+            );
+        }
         for (trigger, due) in triggers::events(state, lanes, seen, left) {
             self.schedule(trigger, due);
         }
@@ -83,12 +92,13 @@ impl Flushes {
     /// Forgets the hosts and networks that no longer exist.
     pub fn follow_state(&mut self, before: &NetworkState, state: &NetworkState) {
         self.paths.follow_state(before, state);
-        let (hosts, networks) = (state.hosts(), state.networks());
+        self.partitions.follow_state(state);
+        let (hosts, exists) = (state.hosts(), |id: &NetworkId| state.network_or_trunk(*id).is_some());
         self.triggers.retain(|Trigger { network, cause }, _| {
-            networks.contains_key(network) && cause.host().is_none_or(|host| hosts.contains_key(&host))
+            exists(network) && cause.host().is_none_or(|host| hosts.contains_key(&host))
         });
         self.jobs.retain(|host, jobs| {
-            jobs.retain(|network, _| networks.contains_key(network));
+            jobs.retain(|network, _| exists(network));
             hosts.contains_key(host)
         });
     }
@@ -108,14 +118,20 @@ impl Flushes {
                 self.schedule(Trigger { network, cause }, due);
             }
             for (host, job) in jobs.into_iter().filter(|(host, _)| context.state.hosts().contains_key(host)) {
-                self.count += 1;
-                let queue = self.jobs.entry(host).or_default().entry(network).or_default();
-                let place =
-                    queue.get(&job).filter(|known| !known.is_sent).map_or(self.count, |known| known.place);
-                queue.insert(job, Queued { cause, place, is_sent: false });
+                if is_trunk(network) {
+                    self.queue(host, network, Job::FlushMembers, cause);
+                }
+                self.queue(host, network, job, cause);
                 lanes.invalidate(Stale::Networks(host, Scope::of(network)));
             }
         }
+    }
+
+    fn queue(&mut self, host: HostId, network: NetworkId, job: Job, cause: Cause) {
+        self.count += 1;
+        let queue = self.jobs.entry(host).or_default().entry(network).or_default();
+        let place = queue.get(&job).filter(|known| !known.is_sent).map_or(self.count, |known| known.place);
+        queue.insert(job, Queued { cause, place, is_sent: false });
     }
 
     /// Adds a host's jobs within the scope to its next transaction.
@@ -127,6 +143,9 @@ impl Flushes {
         found: &mut Difference,
         now: Tick,
     ) {
+        for trunk in changes::rewired_trunks(picture, found) {
+            self.queue(found.diff.host, trunk, Job::FlushMembers, Cause::Rewired);
+        }
         let Some(networks) = self.jobs.get_mut(&found.diff.host) else { return };
         networks.retain(|&network, jobs| {
             // What is left of the last transaction may not have been applied.

@@ -33,7 +33,7 @@ impl Paths {
     pub fn observe(&mut self, state: &NetworkState, seen: Seen<'_>) -> Vec<(NetworkId, Uplink)> {
         let Seen { host, picture, now, .. } = seen;
         let mut left = Vec::new();
-        for (row, bridge) in &picture.bridges {
+        for (row, bridge) in picture.wired_bridges() {
             let earlier = seen.before.filter(|before| before.lags == picture.lags);
             if earlier.and_then(|before| before.bridges.get(row)).is_some_and(|same| same.is_one_with(bridge))
             {

@@ -5,12 +5,13 @@ use std::{
     time::Duration,
 };
 
-use asterism_model::{BfdState, HostId, NetworkId, NetworkState, ObservedBridge, ObservedPort, Shared, Vni};
+use asterism_model::{BfdState, HostId, NetworkId, NetworkState, ObservedBridge, ObservedPort, Vni};
 
 use super::paths::Uplink;
 use crate::{
     Picture, Tick,
     evidence::View,
+    picture::unshared_bridges,
     reconciler::{
         base::Wait,
         hosts::{Lanes, Seen},
@@ -35,6 +36,13 @@ pub enum Cause {
     /// A host that had missed changes no longer forwards over this tunnel as it did. The tunnel was part of
     /// no known [path](super::paths), so both its ends and their paths are flushed.
     Miswired { host: HostId, peer: HostId },
+    /// A [partition](super::partitions) has ended, or a bridge with VMs has got its link to this trunk. The
+    /// VMs may have moved since they last used it. All hosts flush all tunnels.
+    Rejoined,
+    /// A port of a trunk has changed. Its job joins the same transaction, and needs no trigger.
+    Rewired,
+    /// A VM has left a member's bridge. The trunk would keep its address on the link, and announce it.
+    VmUnplugged(HostId),
     /// A VM has left this host of a mesh, which forwards nothing. All others flush their port to it, since
     /// the hypervisor's announcement may be missing. If the host has failed, any VM that starts may be from
     /// there.
@@ -85,11 +93,12 @@ impl Cause {
             | Self::TunnelReturned { above: host, .. }
             | Self::Miswired { host, .. }
             | Self::VmLeft(host)
+            | Self::VmUnplugged(host)
             | Self::VmLeftAgain(host)
             | Self::TemporaryVni(host, _)
             | Self::Unreported { host, .. }
             | Self::BeaconRuns(host) => Some(host),
-            Self::NewPath | Self::NewPathAgain | Self::IdleVms => None,
+            Self::NewPath | Self::NewPathAgain | Self::IdleVms | Self::Rejoined | Self::Rewired => None,
         }
     }
 
@@ -100,7 +109,14 @@ impl Cause {
 
     /// Whether its delay starts again when it recurs. Frequent changes can't postpone the others.
     pub fn restarts(self) -> bool {
-        matches!(self, Self::UplinkChanged { .. } | Self::VmLeftAgain(_) | Self::NewPathAgain)
+        matches!(
+            self,
+            Self::UplinkChanged { .. }
+                | Self::VmLeftAgain(_)
+                | Self::NewPathAgain
+                | Self::Rejoined
+                | Self::VmUnplugged(_)
+        )
     }
 
     /// What follows when its jobs are queued.
@@ -119,6 +135,9 @@ impl Cause {
             | Self::Miswired { .. }
             | Self::VmLeftAgain(_)
             | Self::IdleVms
+            | Self::Rejoined
+            | Self::Rewired
+            | Self::VmUnplugged(_)
             | Self::BeaconRuns(_) => Vec::new(),
         }
     }
@@ -128,7 +147,11 @@ impl Cause {
             Self::UplinkChanged { .. } => "a flush of MAC addresses, since an uplink has changed",
             Self::TunnelReturned { .. } => "a flush of MAC addresses, since a tunnel was down",
             Self::Miswired { .. } => "a flush of MAC addresses, since a host had outdated tunnels",
-            Self::VmLeft(_) | Self::VmLeftAgain(_) => "a flush of MAC addresses, since a VM has moved",
+            Self::VmLeft(_) | Self::VmLeftAgain(_) | Self::VmUnplugged(_) => {
+                "a flush of MAC addresses, since a VM has moved"
+            }
+            Self::Rejoined => "a flush of MAC addresses, since VMs were disconnected",
+            Self::Rewired => "a flush of MAC addresses, since a tunnel has changed",
             Self::TemporaryVni(..) => "a flush of MAC addresses, since the network's shape has changed",
             Self::Unreported { .. } => "its switch to report the state of a tunnel",
             Self::NewPath | Self::NewPathAgain => "an announcement to the VLAN, since a path has changed",
@@ -167,15 +190,20 @@ pub fn events(
         let due = Due::WhenReported { down_since: down.since };
         add(down.network, Cause::TunnelReturned { above: host, below: down.peer }, due);
     }
-    for (row, earlier) in &before.bridges {
-        // The bridge is gone if the host has rebooted.
-        let bridge = picture.bridges.get(row);
-        let has_changed = !bridge.is_some_and(|bridge| bridge.is_one_with(earlier));
-        let Some(network) = earlier.network.filter(|_| has_changed) else { continue };
+    for trunk in joined_trunks(before, picture) {
+        add(trunk, Cause::Rejoined, Due::At(now + timing::RELEARNING));
+    }
+    // The bridge is gone if the host has rebooted.
+    for (earlier, bridge) in unshared_bridges(before, picture) {
+        let Some(id) = earlier.network else { continue };
+        let network = state.owner_id(id);
+        if network != id && has_lost_vm(earlier, bridge) {
+            add(id, Cause::VmUnplugged(host), Due::At(now + timing::RELEARNING));
+        }
         let Some(topology) = state.topologies().get(&network) else { continue };
         let [before, after] = [before, picture].map(|picture| View { picture, network });
         // The new key of a conversion flushes all ports.
-        if topology.temporary_vni.is_none() {
+        if topology.temporary_vni.is_none() && network == id {
             for peer in miswired_peers(state, lanes, host, topology.is_mesh(), before, after) {
                 add(network, Cause::Miswired { host, peer }, Due::At(now + timing::RELEARNING));
             }
@@ -214,7 +242,8 @@ pub fn conditions(state: &NetworkState, Seen { host, picture, now, .. }: Seen<'_
 
 fn with_gateway(state: &NetworkState, picture: &Picture) -> impl Iterator<Item = NetworkId> {
     let has_gateway = |id: &NetworkId| state.networks().get(id).is_some_and(|known| known.gateway.is_some());
-    picture.bridges.values().filter_map(|bridge| bridge.network).filter(has_gateway)
+    let bridges = state.topologies().keys().any(has_gateway).then(|| picture.bridges.values());
+    bridges.into_iter().flatten().filter_map(|bridge| bridge.network).filter(has_gateway)
 }
 
 /// The delay of an announcement, if a bond has switched, the way into the VLAN has changed, or a tunnel has
@@ -268,15 +297,28 @@ fn miswired_peers(
     peers
 }
 
+/// The trunks to which a bridge with VMs has got a new link.
+fn joined_trunks<'a>(before: &'a Picture, after: &'a Picture) -> impl Iterator<Item = NetworkId> {
+    let bridges = (before.trunk_links != after.trunk_links).then(|| after.bridges.values());
+    bridges.into_iter().flatten().filter(|bridge| !bridge.guests.is_empty()).filter_map(|bridge| {
+        let member = bridge.network?;
+        after.trunk_links.get(&member).filter(|link| before.trunk_links.get(&member) != Some(link))?.trunk
+    })
+}
+
+fn has_lost_vm(earlier: &ObservedBridge, bridge: Option<&ObservedBridge>) -> bool {
+    earlier.guests.keys().any(|name| bridge.is_none_or(|bridge| !bridge.guests.contains_key(name)))
+}
+
 /// The hosts of a mesh that a VM may have left.
 fn left_by_vms(
     host: HostId,
     earlier: &ObservedBridge,
-    bridge: Option<&Shared<ObservedBridge>>,
+    bridge: Option<&ObservedBridge>,
     after: View<'_>,
 ) -> Vec<HostId> {
     let mut left = Vec::new();
-    if earlier.guests.keys().any(|name| bridge.is_none_or(|bridge| !bridge.guests.contains_key(name))) {
+    if has_lost_vm(earlier, bridge) {
         left.push(host);
     }
     if bridge.is_some_and(|bridge| bridge.guests.keys().any(|name| !earlier.guests.contains_key(name))) {

@@ -6,6 +6,7 @@ use asterism_model::{
     Bfd, BridgeAdoption, BridgeOwner, FeatureLevel, Host, HostId, HostTarget, NetworkId, NetworkState,
     PortRole, PrivateNetwork, Protection, TargetBridge, TargetPort, Topology, Tunnel, TunnelKind,
     target::{tunnel_name, uplink_name},
+    trunk::is_trunk,
 };
 
 use crate::{
@@ -49,7 +50,7 @@ impl<'a> Targets<'a> {
 
     /// See [`target`].
     pub fn host(&self, host: HostId) -> HostTarget {
-        let mut whole = self.part(host, self.members.state().networks().values());
+        let mut whole = self.part(host, self.members.state().networks_and_trunks());
         whole.bridges.extend(self.carriers(host));
         whole
     }
@@ -77,8 +78,9 @@ impl<'a> Targets<'a> {
         let adopted = adopted.zip(network.adoption);
         let owner = match (adopted, &host.xapi) {
             (Some(_), _) => BridgeOwner::Adopted,
-            (None, Some(_)) => BridgeOwner::Pool,
-            (None, None) => BridgeOwner::Ours,
+            // A VM on a trunk would see all its networks, so no pool learns of it.
+            (None, Some(_)) if !is_trunk(network.id) => BridgeOwner::Pool,
+            (None, _) => BridgeOwner::Ours,
         };
         let adoption = adopted.map(|(its_own, adoption)| BridgeAdoption {
             uuid: its_own.uuid,
@@ -94,6 +96,7 @@ impl<'a> Targets<'a> {
             datapath: host.datapath,
             mtu: network.mtu,
             forwards_bpdus: true,
+            trunk: network.trunk,
             vlan: network
                 .gateway
                 .as_ref()
@@ -178,7 +181,7 @@ impl<'a> Targets<'a> {
 impl Targets<'_> {
     /// `None` if the network does not exist, or has no topology yet.
     pub(crate) fn fabric(&self, network: NetworkId) -> Option<Fabric<'_>> {
-        Fabric::of(&self.members, self.members.state().networks().get(&network)?)
+        Fabric::of(&self.members, self.members.state().network_or_trunk(network)?)
     }
 
     /// The hosts that a host's uplinks in one network lead to.
@@ -196,7 +199,7 @@ impl Targets<'_> {
         is_uplink: bool,
     ) -> Option<Tunnel> {
         let state = self.members.state();
-        let (network, topology) = (state.networks().get(&network)?, state.topologies().get(&network)?);
+        let (network, topology) = (state.network_or_trunk(network)?, state.topologies().get(&network)?);
         let role = if is_uplink { PortRole::Uplink } else { PortRole::Downlink };
         self.tunnels(self.members.get(host)?, network, topology)(peer, role, false)
     }

@@ -25,7 +25,7 @@ pub(super) struct Tunnels {
 pub(super) fn count(members: &Participants<'_>) -> BTreeMap<HostId, Tunnels> {
     let mut census = Census::of(members);
     for (id, topology) in members.state().topologies() {
-        if let Some(network) = members.state().networks().get(id) {
+        if let Some(network) = members.state().network_or_trunk(*id) {
             census.count(network, topology);
         }
     }

@@ -13,7 +13,7 @@ pub(super) type Sentinels = BTreeSet<(HostId, HostId, NetworkId)>;
 
 pub(super) fn choose(members: &Participants<'_>) -> Sentinels {
     let (mut sentinels, mut routes, mut known_heads) = (Sentinels::new(), BTreeSet::new(), BTreeSet::new());
-    for network in members.state().networks().values().filter(|it| it.detection == Detection::Normal) {
+    for network in members.state().tunnel_owners().filter(|it| it.detection == Detection::Normal) {
         let Some(fabric) = Fabric::of(members, network) else { continue };
         let mut add_uplinks = |host: &Host| {
             for peer in fabric.uplinks(host).into_iter().filter_map(|peer| members.get(peer)) {

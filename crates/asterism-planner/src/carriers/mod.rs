@@ -22,7 +22,7 @@ impl Targets<'_> {
         let Some(host) = self.members().get(host) else { return BTreeMap::new() };
         // Two hosts have several carriers if their networks use different transports.
         let mut ways: BTreeMap<(Encapsulation, HostId), BTreeSet<_>> = BTreeMap::new();
-        for network in state.networks().values().filter(|it| it.is_encrypted && it.spans(host)) {
+        for network in state.tunnel_owners().filter(|it| it.is_encrypted && it.spans(host)) {
             for peer in self.members().of_network(network).filter(|peer| peer.id != host.id) {
                 if let (Some(near), Some(far)) = (network.transport_of(host), network.transport_of(peer)) {
                     let addresses = (near.address, far.address);
@@ -51,6 +51,7 @@ impl Targets<'_> {
                 let port = TargetPort::plain(PortRole::Carrier, tunnel);
                 let bridge = bridges.entry(network).or_insert_with(|| TargetBridge {
                     vlan: None,
+                    trunk: None,
                     name: bridge_name(network),
                     network,
                     owner: BridgeOwner::Ours,

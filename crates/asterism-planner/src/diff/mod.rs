@@ -14,6 +14,7 @@ use asterism_model::{
     BondMode, BridgeChange, BridgeOwner, BridgeRemoval, CompactString, Datapath, HostDiff, HostTarget,
     InterfaceChange, NetworkId, ObservedBridge, ObservedHost, ObservedInterface, ObservedPort, PortAddition,
     PortChange, PortRemoval, PortRole, RowUuid, TargetBridge, TargetPort, Tunnel,
+    trunk::{MAC_TABLE_SIZE, is_trunk},
 };
 
 use crate::scope::Scope;
@@ -24,6 +25,7 @@ mod carriers;
 mod gateway;
 mod matching;
 mod mesh;
+mod trunk;
 
 /// The necessary changes, and those that are impossible.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,6 +50,11 @@ pub enum Conflict {
         "its Open vSwitch has no protected ports, which the mesh on bridge {name} needs; upgrade it to 2.7 or later"
     )]
     NoProtectedPorts { network: NetworkId, name: String },
+    /// The host can't carry the network.
+    #[error(
+        "its Open vSwitch has no QinQ, which bridge {name} needs to share tunnels; upgrade it to 2.8 or later"
+    )]
+    NoQinq { network: NetworkId, name: String },
     #[error("the interface name {name} is taken by a row that is not Asterism's; rename or remove that row")]
     InterfaceNameTaken { network: NetworkId, name: String },
     #[error(
@@ -70,6 +77,7 @@ impl Conflict {
             Self::BridgeNameTaken { network, .. }
             | Self::BridgeAwaited { network, .. }
             | Self::NoProtectedPorts { network, .. }
+            | Self::NoQinq { network, .. }
             | Self::InterfaceNameTaken { network, .. }
             | Self::BridgeInUse { network, .. }
             | Self::EncryptedByOther { network, .. } => *network,
@@ -104,6 +112,7 @@ pub fn diff_within(scope: &Scope, target: &HostTarget, observed: &ObservedHost) 
     let vlans = if has_patches { differ.locate_vlans(target.to_mut()) } else { BTreeMap::new() };
     differ.run(scope, &target);
     differ.compare_vlan_ports(scope, vlans);
+    differ.compare_trunk_links(scope, &target);
     differ.result
 }
 
@@ -160,6 +169,8 @@ impl Differ<'_> {
                 ends_secure: bridge.is_secure,
                 ends_spanning_tree: bridge.settings.runs_spanning_tree,
                 forwards_bpdus,
+                mac_table_size: Some(MAC_TABLE_SIZE)
+                    .filter(|size| is_trunk(target.network) && bridge.settings.mac_table_size < Some(*size)),
                 mtu_request: bridge
                     .own_interface
                     .filter(|(_, mtu)| *mtu != Some(target.mtu))

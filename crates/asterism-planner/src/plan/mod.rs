@@ -61,7 +61,7 @@ impl<'a> Planner<'a> {
     fn new(state: &'a NetworkState, evidence: &'a Evidence, timeouts: &'a HealthTimeouts, now: Tick) -> Self {
         let verdicts = judge(state, evidence, timeouts, now);
         let allocated = state.topologies().values().flat_map(Topology::vnis);
-        let requested = state.networks().values().filter_map(|network| network.requested_vni);
+        let requested = state.tunnel_owners().filter_map(|network| network.requested_vni);
         // If two tunnels have the same key and the same ends, the switch gives the frames of both to one of
         // them.
         let pictures = evidence.pictures.values();
@@ -91,7 +91,7 @@ impl<'a> Planner<'a> {
 
     fn run(mut self) -> Plan {
         // A network that is being released keeps its choices.
-        for network in self.state.networks().values().filter(|network| !network.is_releasing()) {
+        for network in self.state.tunnel_owners().filter(|network| !network.is_releasing()) {
             let before = self.state.topologies().get(&network.id);
             let Some(planned) = self.plan_network(network, before) else { continue };
             if before.is_none_or(|before| differs(before, &planned)) {
@@ -196,7 +196,9 @@ impl<'a> Planner<'a> {
 
     fn choose_vni(&mut self, network: &PrivateNetwork, before: Option<&Topology>) -> Option<Vni> {
         let fixed = before.map(|topology| topology.vni).or(network.requested_vni);
-        let vni = fixed.or_else(|| vni::allocate(network.id, self.first_vni, &self.vnis))?;
+        let vni = fixed.or_else(|| {
+            vni::allocate(network.vni_number.unwrap_or(network.id), self.first_vni, &self.vnis)
+        })?;
         self.vnis.insert(vni);
         Some(vni)
     }

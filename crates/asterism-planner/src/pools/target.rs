@@ -53,6 +53,6 @@ fn of_network(
         protocol: network.encapsulation,
         transport: attachment.transport.clone(),
         hosts: hosts.collect(),
-        vni: members.state().topologies().get(&network.id).map(|topology| topology.vni),
+        vni: members.state().topology(network.id).map(|topology| topology.vni),
     })
 }

@@ -89,7 +89,7 @@ impl Reconciler {
 
 fn networks<'a>(state: &'a NetworkState, scope: &Scope) -> Vec<&'a PrivateNetwork> {
     match scope {
-        Scope::All => state.networks().values().collect(),
-        Scope::Networks(ids) => ids.iter().filter_map(|id| state.networks().get(id)).collect(),
+        Scope::All => state.networks_and_trunks().collect(),
+        Scope::Networks(ids) => ids.iter().filter_map(|id| state.network_or_trunk(*id)).collect(),
     }
 }

@@ -13,8 +13,10 @@ use crate::{Picture, SessionEvidence, Tick};
 
 /// Whether a host has tunnels of a network whose centers are yet to be found.
 pub fn awaits_inheritance(state: &NetworkState, picture: &Picture) -> bool {
-    let mut starless =
-        state.networks().keys().filter(|id| state.topologies().get(id).is_none_or(lacks_stars));
+    let mut starless = state
+        .tunnel_owners()
+        .map(|owner| &owner.id)
+        .filter(|id| state.topologies().get(id).is_none_or(lacks_stars));
     starless.any(|network| picture.tunnels().of(*network).next().is_some())
 }
 

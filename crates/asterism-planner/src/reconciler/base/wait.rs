@@ -35,9 +35,9 @@ impl Wait {
 
     /// As one line for operators.
     pub fn describe(&self, state: &NetworkState, now: Tick) -> String {
-        let network = self.network.and_then(|network| state.networks().get(&network));
+        let network = self.network.filter(|network| state.network_or_trunk(*network).is_some());
         let subject = [
-            network.map(|network| format!("network {}", network.name)),
+            network.map(|network| format!("network {}", state.network_label(network))),
             self.host.map(|host| state.host_label(host)),
             self.peer.map(|peer| format!("tunnel to {}", state.host_label(peer))),
         ];

@@ -93,7 +93,8 @@ impl Repairs {
         lanes: &mut Lanes,
         Seen { host, picture, now, .. }: Seen<'_>,
     ) {
-        let is_any_encrypted = context.state.networks().values().any(|network| network.is_encrypted);
+        let is_any_encrypted = context.state.tunnel_secret().is_some()
+            && context.state.tunnel_owners().any(|network| network.is_encrypted);
         if !is_any_encrypted && self.outages.is_empty() {
             return;
         }

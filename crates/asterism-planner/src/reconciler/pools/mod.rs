@@ -177,7 +177,7 @@ impl Pools {
             .map(|(_, since)| *since + timing::BRIDGE_DELAY)
             .filter(|at| *at > now)
             .for_each(|at| lane.look_by(at));
-        let status = |host, network| tunnel_status(lanes, host, network, now);
+        let status = |host, network| tunnel_status(&context.state, lanes, host, network, now);
         let Some(mut target) = pool_target(&context.state, pool, status) else { return };
         target.had_our_authority |= lane.given_authority.is_some();
         let mut found = difference(&context.state, &target, &picture);
@@ -263,7 +263,13 @@ fn silent_hosts(
 
 /// How far a host is joined to a network, for `tunnel.status`; `None` where this leader has not looked
 /// yet.
-fn tunnel_status(lanes: &Lanes, host: HostId, network: NetworkId, now: Tick) -> Option<TunnelStatus> {
+fn tunnel_status(
+    state: &NetworkState,
+    lanes: &Lanes,
+    host: HostId,
+    network: NetworkId,
+    now: Tick,
+) -> Option<TunnelStatus> {
     let not_active = |error, lacks_bridge| Some(TunnelStatus { is_active: false, error, lacks_bridge });
     let lane = lanes.get(host)?;
     match &lane.evidence().session {
@@ -271,13 +277,19 @@ fn tunnel_status(lanes: &Lanes, host: HostId, network: NetworkId, now: Tick) -> 
         SessionEvidence::Awaited { .. } => return None,
         SessionEvidence::Down { .. } => return not_active("its OVSDB does not answer".into(), false),
     }
-    if let Some(conflict) = lane.conflicts().iter().find(|conflict| conflict.network() == network) {
+    let owner = state.owner_id(network);
+    if let Some(conflict) =
+        lane.conflicts().iter().find(|conflict| [network, owner].contains(&conflict.network()))
+    {
         return match lane.awaits_pool().get(&network) {
             Some(since) if now < *since + timing::BRIDGE_DELAY => None,
             awaited => not_active(conflict.to_string(), awaited.is_some()),
         };
     }
-    let view = lanes.view(network, host)?;
+    let view = lanes.view(owner, host)?;
+    if owner != network && view.picture.trunk_links.get(&network)?.trunk != Some(owner) {
+        return None;
+    }
     let is_active = view.tunnels().any(TunnelEvidence::lives);
     if !is_active && !lane.is_settled() {
         return None;

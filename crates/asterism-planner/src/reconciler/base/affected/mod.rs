@@ -14,7 +14,7 @@ pub fn affected(
     let (before, after) = (Participants::of(before), Participants::of(after));
     let mut found = Affected::default();
     let ids = |members: &Participants<'_>| {
-        members.state().networks().keys().copied().collect::<BTreeSet<NetworkId>>()
+        members.state().networks_and_trunks().map(|network| network.id).collect::<BTreeSet<NetworkId>>()
     };
     for network in ids(&before).union(&ids(&after)) {
         found.compare_network(*network, &before, &after);
@@ -44,7 +44,7 @@ impl Affected {
 
     fn compare_network(&mut self, id: NetworkId, before: &Participants<'_>, after: &Participants<'_>) {
         let network_of =
-            |members: &Participants<'_>| members.state().networks().get(&id).map(|network| network.revision);
+            |members: &Participants<'_>| members.state().network_or_trunk(id).map(|network| network.revision);
         let topology_of = |members: &Participants<'_>| {
             members.state().topologies().get(&id).map(|topology| topology.revision)
         };
@@ -57,7 +57,7 @@ impl Affected {
         };
         if network_of(before) != network_of(after) || wiring_of(before) != wiring_of(after) {
             for members in [before, after] {
-                let network = members.state().networks().get(&id);
+                let network = members.state().network_or_trunk(id);
                 for host in network.into_iter().flat_map(|network| members.of_network(network)) {
                     self.add(host.id, id);
                 }
@@ -91,7 +91,7 @@ impl Affected {
             self.scopes.insert(id, Scope::All);
             for members in [before, after] {
                 let Some(host) = members.get(id) else { continue };
-                for network in members.state().networks().values().filter(|network| network.spans(host)) {
+                for network in members.state().tunnel_owners().filter(|network| network.spans(host)) {
                     if network.is_encrypted {
                         // Every other host of the network has a carrier to it.
                         members.of_network(network).for_each(|peer| self.add(peer.id, network.id));
@@ -137,7 +137,7 @@ fn ends(
     pools: Option<&[PoolId]>,
 ) -> BTreeMap<HostId, BTreeMap<HostId, End>> {
     let mut ends: BTreeMap<HostId, BTreeMap<HostId, End>> = BTreeMap::new();
-    let Some(network) = members.state().networks().get(&network) else { return ends };
+    let Some(network) = members.state().network_or_trunk(network) else { return ends };
     let Some(fabric) = Fabric::of(members, network) else { return ends };
     let pools = network.pools.keys().filter(|pool| pools.is_none_or(|pools| pools.contains(pool)));
     for host in pools.flat_map(|pool| members.of_star(network, *pool)) {

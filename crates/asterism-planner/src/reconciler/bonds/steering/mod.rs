@@ -46,7 +46,7 @@ impl Steering {
             return self.reconsider(context, host, &Scope::All, now);
         };
         let soon = now + context.settings.plan_delay;
-        for (uuid, bridge) in &picture.bridges {
+        for (uuid, bridge) in picture.wired_bridges() {
             let Some(network) = bridge.network else { continue };
             let is_moving = || self.moves.get(&network).is_some_and(|moves| moves.contains_key(&host));
             if before.bridges.get(uuid) != Some(bridge) || before.lags != picture.lags && is_moving() {
@@ -62,7 +62,7 @@ impl Steering {
             Scope::Networks(networks) => networks.iter().for_each(|id| self.schedule(*id, Some(host), at)),
             Scope::All => {
                 let Some(its) = context.state.hosts().get(&host) else { return };
-                for network in context.state.networks().values().filter(|network| network.spans(its)) {
+                for network in context.state.tunnel_owners().filter(|network| network.spans(its)) {
                     self.schedule(network.id, Some(host), at);
                 }
             }
@@ -92,7 +92,7 @@ impl Steering {
         if self.due_at.take_if(|at| *at <= now).is_none() {
             return;
         }
-        self.flaps.retain(|network, _| context.state.networks().contains_key(network));
+        self.flaps.retain(|network, _| context.state.topologies().contains_key(network));
         let (targets, timeouts) = (context.targets(), &context.settings.timeouts);
         for (network, hosts) in std::mem::take(&mut self.due) {
             let before = self.moves.remove(&network).unwrap_or_default();

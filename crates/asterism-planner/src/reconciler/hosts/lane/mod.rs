@@ -413,6 +413,7 @@ impl Lane {
             }
             Conflict::BridgeNameTaken { .. }
             | Conflict::NoProtectedPorts { .. }
+            | Conflict::NoQinq { .. }
             | Conflict::InterfaceNameTaken { .. }
             | Conflict::BridgeInUse { .. }
             | Conflict::EncryptedByOther { .. } => None,
@@ -432,7 +433,8 @@ impl Lane {
             .filter_map(|conflict| match conflict {
                 Conflict::BridgeNameTaken { network, .. }
                 | Conflict::BridgeAwaited { network, .. }
-                | Conflict::NoProtectedPorts { network, .. } => Some((*network, conflict.to_string())),
+                | Conflict::NoProtectedPorts { network, .. }
+                | Conflict::NoQinq { network, .. } => Some((*network, conflict.to_string())),
                 Conflict::InterfaceNameTaken { .. }
                 | Conflict::BridgeInUse { .. }
                 | Conflict::EncryptedByOther { .. } => None,

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use asterism_model::{
     BridgeOwner, Encapsulation, NetworkId, ObservedBridge, ObservedHost, ObservedPort, Shared, TextMap,
     target::{bridge_name, carrier_network},
+    trunk::is_trunk,
 };
 
 use crate::{Picture, scope::Scope};
@@ -24,6 +25,7 @@ pub fn changed(before: &ObservedHost, after: &ObservedHost) -> Scope {
         return Scope::All;
     }
     if before.lacks_protected_ports != after.lacks_protected_ports
+        || before.qinq != after.qinq
         || before.site_bridges != after.site_bridges
     {
         return Scope::All;
@@ -41,6 +43,10 @@ pub fn changed(before: &ObservedHost, after: &ObservedHost) -> Scope {
         }
         let known = earlier.next_if(|(it, _)| *it == uuid).map(|(_, known)| known);
         if !known.is_some_and(|known| known.is_one_with(bridge) || same_bridge(known, bridge)) {
+            // The links of its members have waited for it.
+            if bridge.network.is_some_and(is_trunk) && known.is_none_or(|it| it.network != bridge.network) {
+                return Scope::All;
+            }
             changed.extend(known.into_iter().chain([bridge]));
         }
     }
@@ -55,6 +61,10 @@ pub fn changed(before: &ObservedHost, after: &ObservedHost) -> Scope {
         Some(mut networks) => {
             let gateways = before.vlan_ports.keys().chain(after.vlan_ports.keys());
             networks.extend(gateways.filter(|id| before.vlan_ports.get(id) != after.vlan_ports.get(id)));
+            let (then, now) = (&before.trunk_links, &after.trunk_links);
+            if then != now {
+                networks.extend(then.keys().chain(now.keys()).filter(|id| then.get(id) != now.get(id)));
+            }
             networks.extend(is_carried_otherwise.then(|| carrier_network(Encapsulation::default(), 0)));
             Scope::Networks(networks)
         }
@@ -62,9 +72,10 @@ pub fn changed(before: &ObservedHost, after: &ObservedHost) -> Scope {
     }
 }
 
-/// See the names in [`asterism_model::target`] and [`asterism_model::gateway`].
+/// See the names in [`asterism_model::target`], [`asterism_model::gateway`] and
+/// [`asterism_model::trunk`].
 fn is_spelt_like_ours(name: &str) -> bool {
-    ["ast", "at", "au", "ag", "av", "an"].iter().any(|prefix| name.starts_with(prefix))
+    ["ast", "at", "au", "ag", "av", "an", "am", "aq"].iter().any(|prefix| name.starts_with(prefix))
 }
 
 fn same_bridge(one: &ObservedBridge, other: &ObservedBridge) -> bool {
@@ -87,6 +98,7 @@ fn same_bridge(one: &ObservedBridge, other: &ObservedBridge) -> bool {
         && *datapath_type == other.datapath_type
         && *is_secure == other.is_secure
         && settings.forwards_bpdus == other.settings.forwards_bpdus
+        && settings.mac_table_size == other.settings.mac_table_size
         && settings.runs_spanning_tree == other.settings.runs_spanning_tree
         && *own_interface == other.own_interface
         && *plugin_ports == other.plugin_ports

@@ -1,0 +1,48 @@
+//! Compares the links between networks and their trunks.
+//!
+//! A wrong link is replaced as a whole, so no repair leaves a port without its tag. A bridge gets or loses
+//! its link in the same transaction as its tunnels. With only a link, it is in no loop.
+
+use std::{cell::LazyCell, collections::BTreeSet};
+
+use asterism_model::{
+    HostTarget, NetworkId, Qinq,
+    target::bridge_name,
+    trunk::{member_end_name, trunk_end_name},
+};
+
+use super::{Conflict, Differ};
+use crate::scope::Scope;
+
+impl Differ<'_> {
+    /// Runs after the bridges were compared, since a link needs two.
+    pub(super) fn compare_trunk_links(&mut self, scope: &Scope, target: &HostTarget) {
+        let observed = self.observed;
+        for (member, link) in observed.trunk_links.iter().filter(|(member, _)| scope.contains(**member)) {
+            let wanted = target.bridges.get(member).and_then(|bridge| bridge.trunk);
+            if wanted.is_none() || wanted != link.trunk {
+                self.result.scope.add(*member);
+                self.result.diff.remove_ports.extend(link.ends.iter().cloned());
+            }
+        }
+        let added = Vec::from_iter(self.result.diff.add_bridges.iter().map(|bridge| bridge.network));
+        let bridges = LazyCell::new(|| -> BTreeSet<NetworkId> {
+            let shown = observed.bridges.values();
+            shown.filter_map(|it| it.network.filter(|id| it.name == bridge_name(*id))).chain(added).collect()
+        });
+        for (&network, bridge) in &target.bridges {
+            let shown = observed.trunk_links.get(&network).and_then(|link| link.trunk);
+            let Some(trunk) = bridge.trunk.filter(|trunk| shown != Some(*trunk)) else { continue };
+            if observed.qinq == Qinq::Missing {
+                self.result.conflicts.insert(Conflict::NoQinq { network, name: bridge.name.clone() });
+            } else if [network, trunk].iter().all(|id| bridges.contains(id))
+                && [member_end_name(network), trunk_end_name(network)]
+                    .iter()
+                    .all(|it| self.is_free(network, it))
+            {
+                self.result.scope.add(network);
+                self.result.diff.add_trunk_links.push((network, trunk));
+            }
+        }
+    }
+}

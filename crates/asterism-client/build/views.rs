@@ -82,7 +82,8 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ]),
     ("host", "Fence", &[]),
     ("network", "Network", &[
-        Omitted("description gateway adoption left_out vms vm_count vm_interfaces"),
+        Computed("tunnels", "Option<String>"),
+        Omitted("description tunnels sharing gateway adoption left_out vms vm_count vm_interfaces"),
         Hidden("silent_pools bridges xapi_uuids"),
         Computed("shape", "String"),
         Computed("conversion", "Option<ConversionView>"),
@@ -125,9 +126,10 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("pool_check", "CheckItem", &[]),
     ("pool_vm", "PoolVm", &[]),
     ("secrets", "RotateSecretsResponse", &[Named("RotatedView"), Hidden("left")]),
-    ("settings", "Settings", &[]),
+    ("settings", "Settings", &[Computed("default_tunnels", "Option<String>"), Omitted("default_tunnels")]),
+    ("sharing", "Sharing", &[]),
     ("topology", "Topology", &[
-        Omitted("gateway"),
+        Omitted("sharing gateway"),
         KeepsMessage,
         Computed("shape", "String"),
         Computed("conversion", "Option<ConversionView>"),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use asterism_model::{Event, NetworkState, history::Observation};
+use asterism_model::{Event, NetworkState, SharedEvent, history::Observation, trunk::and_others};
 use serde_json::Value;
 
 use crate::v1;
@@ -29,7 +29,14 @@ pub fn event(event: &Event) -> v1::Event {
     let stored = serde_json::to_value(&event.kind).unwrap_or_default();
     add_fields(&mut fields, &stored);
     let kind = fields.remove("kind").unwrap_or_default();
-    v1::Event { sequence: event.sequence, at_ms: event.at.0, kind, fields, text: event.kind.to_string() }
+    let mut text = event.kind.to_string();
+    if let (Some(SharedEvent { trunk, others }), Some(network)) = (event.shared, fields.get("network")) {
+        let subject = format!("network {network}");
+        text = text.replacen(&subject, &and_others(&subject, others as usize), 1);
+        fields.insert("tunnels_id".into(), trunk.0.to_string());
+        fields.insert("other_networks".into(), others.to_string());
+    }
+    v1::Event { sequence: event.sequence, at_ms: event.at.0, kind, fields, text }
 }
 
 /// Nested fields are flattened.

@@ -36,6 +36,19 @@ impl<'a> Sharers<'a> {
     }
 }
 
+impl v1::write_request::Operation {
+    /// The tunnel mode that it asks for, if it can have one.
+    pub fn tunnels_mut(&mut self) -> Option<&mut i32> {
+        let (Self::CreateNetwork(v1::CreateNetwork { tunnels, .. })
+        | Self::UpdateNetwork(v1::UpdateNetwork { tunnels, .. })
+        | Self::ChangeSettings(v1::ChangeSettings { default_tunnels: tunnels, .. })) = self
+        else {
+            return None;
+        };
+        Some(tunnels)
+    }
+}
+
 pub(super) fn to_proto(mode: Option<TunnelMode>) -> i32 {
     mode.map_or(v1::TunnelMode::Unspecified, v1::TunnelMode::from).into()
 }

@@ -6,7 +6,7 @@ use asterism_model::{
     Authentication, Command, Datapath, Detection, Drain, DrainExtent, Encapsulation, HostChange, HostId,
     HostRef, HostSpec, Mode, Name, NetworkChange, NetworkSpec, NetworkState, Operation, OvsdbEndpoint,
     PoolAttachmentSpec, RequestId, Resilience, SessionId, SettingsChange, Shape, Timestamp, Transport,
-    TransportChange, TransportName, Vni,
+    TransportChange, TransportName, TunnelMode, Vni,
 };
 use expect_test::expect;
 use proptest::{collection::btree_map, collection::vec, option, prelude::*};
@@ -63,10 +63,20 @@ fn shape() -> impl Strategy<Value = Shape> {
     prop_oneof![Just(Shape::Stars), Just(Shape::Mesh)]
 }
 
+fn tunnels() -> impl Strategy<Value = Option<TunnelMode>> {
+    option::of(prop_oneof![Just(TunnelMode::Own), Just(TunnelMode::Shared)])
+}
+
 fn settings_change() -> impl Strategy<Value = SettingsChange> {
     let mode = prop_oneof![Just(Mode::Active), Just(Mode::ReadOnly)];
-    (option::of(any::<u32>()), option::of(mode), option::of(any::<bool>()))
-        .prop_map(|(bfd_budget, mode, auto_extend)| SettingsChange { bfd_budget, mode, auto_extend })
+    (option::of(any::<u32>()), option::of(mode), option::of(any::<bool>()), tunnels()).prop_map(
+        |(bfd_budget, mode, auto_extend, default_tunnels)| SettingsChange {
+            bfd_budget,
+            mode,
+            auto_extend,
+            default_tunnels,
+        },
+    )
 }
 
 fn authentication() -> impl Strategy<Value = Authentication> {
@@ -82,6 +92,7 @@ prop_compose! {
         (resilience, detection, shape) in (resilience(), detection(), shape()),
         (pools, preferred_pool) in (attachments(), option::of(name())),
         (is_encrypted, authentication) in (any::<bool>(), authentication()),
+        tunnels in tunnels(),
     ) -> NetworkSpec {
         NetworkSpec {
             name,
@@ -97,6 +108,7 @@ prop_compose! {
             authentication,
             description: String::new(),
             gateway: None,
+            tunnels,
         }
     }
 }
@@ -111,6 +123,7 @@ prop_compose! {
         (set_pools, remove_pools) in (attachments(), vec(name(), 0..3)),
         prefer_hosts in btree_map(name(), option::of(name()), 0..3),
         prefer_pool in option::of(option::of(name())),
+        tunnels in tunnels(),
     ) -> NetworkChange {
         NetworkChange {
             mtu,
@@ -125,6 +138,7 @@ prop_compose! {
             prefer_pool,
             description: None,
             gateway: None,
+            tunnels,
         }
     }
 }
@@ -240,6 +254,7 @@ proptest! {
             preferred_pool: Some(texts[5].clone()),
             detection: choice,
             shape: choice,
+            tunnels: choice,
             is_encrypted: choice < 0,
             authentication: choice, xapi_networks: [].into(), description: String::new(), gateway: None};
         for operation in [
@@ -330,6 +345,7 @@ fn an_error_names_the_field_and_what_would_be_valid() {
         Message::CreateNetwork(v1::CreateNetwork { name: "blue".into(), vni: Some(0), ..Default::default() }),
         Message::MoveCenter(v1::MoveCenter { network: "blue".into(), host: "a".into() }),
         Message::ChangeSettings(v1::ChangeSettings { mode: 7, ..Default::default() }),
+        Message::ChangeSettings(v1::ChangeSettings { default_tunnels: 3, ..Default::default() }),
         Message::EnableHost(v1::EnableHost { host: "a".into() }),
     ];
     let errors = messages.map(|message| format!("{}\n", received(message).unwrap_err()));
@@ -341,6 +357,7 @@ fn an_error_names_the_field_and_what_would_be_valid() {
         create_network.vni: VNI 0 is out of range: expected 1 to 16777215
         move_center.host: `a` is not a host: expected POOL/HOST
         change_settings.mode: 7 is not known: expected active, read_only
+        change_settings.default_tunnels: 3 is not known: expected own, shared
         enable_host.host: `a` is not a host: expected POOL/HOST
     "#]].assert_eq(&errors.concat());
 }

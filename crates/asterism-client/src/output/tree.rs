@@ -5,7 +5,10 @@ use std::fmt::Write as _;
 
 use asterism_api::v1;
 
-use super::{mesh, table::first_names};
+use super::{
+    mesh,
+    table::{counted, first_names},
+};
 use crate::view::{
     gateway::GatewayView,
     shape::{is_mesh, shape_word},
@@ -89,6 +92,10 @@ pub fn properties(topology: &v1::Topology) -> Vec<String> {
     if topology.detection() == v1::Detection::Fast && !is_mesh(topology) {
         properties.push("fast".into());
     }
+    properties.extend(topology.sharing.iter().map(|it| match it.others {
+        0 => format!("VLAN {} in shared tunnels", it.vlan),
+        others => format!("VLAN {} in tunnels shared with {}", it.vlan, counted(others, "other network")),
+    }));
     properties.extend(topology.gateway.iter().map(|it| match it.vlan {
         Some(tag) => format!("gateway to VLAN {tag}"),
         None => format!("gateway to {}", it.bridge),

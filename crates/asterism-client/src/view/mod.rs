@@ -33,6 +33,7 @@ pub mod receipt;
 pub mod secrets;
 pub mod settings;
 pub mod shape;
+pub mod sharing;
 pub mod snapshot;
 #[cfg(test)]
 mod tests;

@@ -11,6 +11,7 @@ use super::{
     gateway::GatewayView,
     pool_vm::{PoolVmView, listed},
     shape::{ConversionView, shape_word},
+    sharing::{SharingView, mode_word},
     vm::{self, VmView},
 };
 use crate::output::table::{names, pairs};
@@ -36,6 +37,10 @@ impl NetworkView {
 
     fn conversion(network: &v1::Network) -> Option<ConversionView> {
         network.conversion.as_ref().map(|it| ConversionView::of(it, network.shape()))
+    }
+
+    fn tunnels(network: &v1::Network) -> Option<String> {
+        mode_word(network.tunnels())
     }
 
     fn pools(network: &v1::Network) -> BTreeMap<String, AttachmentView> {
@@ -67,6 +72,11 @@ impl NetworkView {
         } else {
             "no".to_owned()
         }
+    }
+
+    fn vni_cell(&self) -> String {
+        let vlan = self.sharing.as_ref().map(|it| format!(" (VLAN {})", it.vlan)).unwrap_or_default();
+        self.vni.map(|vni| format!("{vni}{vlan}")).unwrap_or_default()
     }
 
     fn vni_text(&self) -> String {
@@ -154,7 +164,7 @@ impl Row for NetworkView {
         vec![
             self.name.clone(),
             self.encapsulation.clone(),
-            self.vni.map(|vni| vni.to_string()).unwrap_or_default(),
+            self.vni_cell(),
             self.mtu.to_string(),
             names(&pools),
             self.root.clone().unwrap_or_default(),
@@ -196,6 +206,7 @@ impl View for NetworkView {
         ];
         rows.retain(|(label, _)| !(self.is_mesh() && matches!(*label, "pool-center" | "root")));
         rows.extend((!self.description.is_empty()).then(|| ("description", self.description.clone())));
+        rows.extend(self.sharing.as_ref().map(|sharing| ("tunnels", sharing.text())));
         rows.extend(self.gateway.as_ref().map(|gateway| ("gateway", gateway.line())));
         rows.extend(self.failover_text().map(|text| ("failover", text)));
         let left_out: Vec<String> =

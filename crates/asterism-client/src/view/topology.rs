@@ -6,6 +6,7 @@ use super::{
     View,
     gateway::GatewayView,
     shape::{ConversionView, shape_word},
+    sharing::SharingView,
     traffic::TrafficView,
 };
 use crate::output::tree;

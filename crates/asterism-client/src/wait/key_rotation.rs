@@ -49,7 +49,11 @@ struct Watch {
 impl Watch {
     async fn follow(&mut self, client: &mut Client, mut show: impl FnMut(String)) -> Result<(), Failure> {
         let networks = client.call(v1::ListNetworksRequest::default()).await?.networks;
-        let encrypted = networks.into_iter().filter(|network| network.is_encrypted);
+        // One network stands for all that share its tunnels.
+        let mut shared = BTreeSet::new();
+        let encrypted = networks.into_iter().filter(|network| {
+            network.is_encrypted && network.sharing.as_ref().is_none_or(|it| shared.insert(it.tunnels_id))
+        });
         let encrypted: BTreeSet<String> = encrypted.map(|network| network.name).collect();
         loop {
             match poll(client).await {

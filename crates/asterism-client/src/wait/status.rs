@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use asterism_api::v1::{self, goal::Wanted};
 use asterism_model::config::Resource;
 
-use super::pool_cleanup;
+use super::{first_of, pool_cleanup};
 use crate::view::{
     shape::{ConversionView, shape_word},
     topology::root_of,
@@ -142,7 +142,7 @@ fn drain_status(host: &v1::Host) -> GoalStatus {
 
 fn remaining_roles<'a>(roles: impl Iterator<Item = &'a v1::Office>) -> GoalStatus {
     let left: Vec<String> = roles.map(describe).collect();
-    if left.is_empty() { GoalStatus::Reached } else { GoalStatus::InProgress(left.join("; ")) }
+    if left.is_empty() { GoalStatus::Reached } else { GoalStatus::InProgress(first_of(&left)) }
 }
 
 /// `root of blue, moving to p1/b: waits for ..`
@@ -229,6 +229,8 @@ mod tests {
         ];
         let GoalStatus::InProgress(line) = remaining_roles(roles.iter()) else { unreachable!() };
         expect!["root of blue, moving to p1/b: until nothing arrives over p1/a from p1/c; standby of green; becoming star center of red"].assert_eq(&line);
+        let many = remaining_roles(std::iter::repeat_n(&roles[1], 1000));
+        assert!(matches!(many, GoalStatus::InProgress(line) if line.ends_with("green; and 996 more")));
         assert_eq!(remaining_roles([].iter()), GoalStatus::Reached);
     }
 

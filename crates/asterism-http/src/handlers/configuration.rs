@@ -27,7 +27,7 @@ use crate::{
 const ATTEMPTS: usize = 16;
 
 /// Fields that keep their value if they are omitted, so that a patch can't remove them. So do all settings.
-const WITHOUT_DEFAULT: [&str; 4] = ["mtu", "requested_vni", "datapath", "standing"];
+const WITHOUT_DEFAULT: [&str; 5] = ["mtu", "requested_vni", "tunnels", "datapath", "standing"];
 
 enum Edit {
     Replace(Value),

@@ -79,8 +79,9 @@ impl<'a> Canvas<'a> {
     pub fn new(topology: &'a v1::Topology, layout: &'a Layout) -> Self {
         let bounds = Bounds::of(&layout.regions);
         let legend = legend::draw(topology);
-        // The legend of a mesh is shorter than the subtitle, and a conversion lengthens the subtitle.
-        let has_long_subtitle = is_mesh(topology) || topology.conversion.is_some();
+        // The legend of a mesh is shorter than the subtitle, which a conversion or sharing lengthens.
+        let has_long_subtitle =
+            is_mesh(topology) || topology.conversion.is_some() || topology.sharing.is_some();
         let subtitle_width = if has_long_subtitle { legend::width(&Self::subtitle(topology)) } else { 0.0 };
         let width = bounds.width().max(legend.1).max(subtitle_width) + 2.0 * EDGE;
         let scale = (width / NORMAL_WIDTH).max(1.0);

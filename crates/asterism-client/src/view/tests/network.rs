@@ -58,6 +58,8 @@ fn network() -> NetworkView {
         description: String::new(),
         xapi_uuids: Default::default(),
         gateway: None,
+        tunnels: v1::TunnelMode::Own.into(),
+        sharing: None,
     })
 }
 

@@ -5,7 +5,7 @@ use asterism_api::{
     v1::{self, preview_write_request::Change},
 };
 use asterism_model::{
-    AccessRole, Caller, Operation,
+    AccessRole, Caller, Listing, NetworkState, Operation,
     config::{self, Configuration, Resource},
 };
 use asterism_raft::View;
@@ -58,7 +58,7 @@ impl AdminService {
     fn preview_restore(&self, view: &View, file: &[u8]) -> Result<v1::WritePreview, ApiError> {
         let next = view.state.after(&self.snapshots.restoration(snapshot::decode(file)?))?;
         let effect =
-            based_on(view, self.reader.effect(&view.state, config::all_changes(&view.state, &next))?);
+            based_on(view, self.reader.effect(&view.state, &next, config::all_changes(&view.state, &next))?);
         Ok(v1::WritePreview { choices: Vec::new(), effect: Some(effect), is_change: true })
     }
 
@@ -70,10 +70,23 @@ impl AdminService {
         };
         let is_change = next.revision() != state.revision();
         let changes = config::changes(state, &next, &Resource::changed_by(operation).filter(|_| is_change));
-        let mut effect = based_on(view, self.reader.effect(state, changes)?);
+        let mut effect = based_on(view, self.reader.effect(state, &next, changes)?);
+        effect.warnings.extend(moved_along(state, operation).filter(|_| is_change));
         effect.warnings.extend(self.writer.check_gateways(operation)?);
         Ok(v1::WritePreview { choices: self.reader.choices(state, &next), effect: Some(effect), is_change })
     }
+}
+
+/// Names the other networks whose center an operation moves.
+fn moved_along(state: &NetworkState, operation: &Operation) -> Option<String> {
+    let (Operation::MoveCenter { network, .. } | Operation::MovePoolCenter { network, .. }) = operation
+    else {
+        return None;
+    };
+    let members = state.members_of(state.network_named(network)?.trunk?);
+    let others: Listing<_> = members.map(|it| &it.name).filter(|name| *name != network).collect();
+    (!others.is_empty())
+        .then(|| format!("the networks that share the tunnels of {network} move too: {others}"))
 }
 
 fn based_on(view: &View, effect: v1::AppliedConfiguration) -> v1::AppliedConfiguration {

@@ -3,7 +3,7 @@
 
 use std::{env, path::Path, process::Command};
 
-use asterism_api::v1;
+use asterism_api::v1::{self, write_request::Operation};
 use asterism_rig::Cluster;
 
 use super::copy;
@@ -27,6 +27,14 @@ async fn data_of_the_first_version_opens_and_what_is_new_waits_for_the_operator(
     assert_eq!(nodes.pools().await, ["p1", "p2"]);
     let networks = nodes.call(v1::ListNetworksRequest::default()).await.unwrap().networks;
     assert_eq!(networks.iter().map(|network| network.name.as_str()).collect::<Vec<_>>(), ["blue"]);
+
+    let update = |tunnels: v1::TunnelMode| {
+        let change =
+            v1::UpdateNetwork { network: "blue".into(), tunnels: tunnels.into(), ..Default::default() };
+        v1::WriteRequest { request_id: None, operation: Some(Operation::UpdateNetwork(change)) }
+    };
+    nodes.call(update(v1::TunnelMode::Own)).await.unwrap();
+    assert_eq!(nodes.call(update(v1::TunnelMode::Shared)).await.unwrap_err().reason, "feature_closed");
 
     let closed = nodes.call(v1::RotateSecretsRequest {}).await.unwrap_err();
     assert_eq!(closed.reason, "feature_closed", "{closed}");

@@ -38,6 +38,7 @@ pub(super) fn create(network: &str, pool: &str) -> Operation {
         authentication: Authentication::Keys,
         description: String::new(),
         gateway: None,
+        tunnels: None,
     })
 }
 

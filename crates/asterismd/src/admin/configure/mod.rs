@@ -50,14 +50,15 @@ impl Configurator {
         let is_committed = is_change && !message.dry_run;
         // A batch that the plan found invalid is proposed too, so that the audit trail has the refusal.
         let changes = if is_committed { outcome.unwrap_or_default() } else { outcome? };
-        let mut effect = run_blocking(|| self.reader.effect(&view.state, changes))?;
+        let next = is_change.then(|| run_blocking(|| view.state.after(&batch)));
+        let valid = next.as_ref().and_then(|next| next.as_ref().ok()).unwrap_or(&view.state);
+        let mut effect = run_blocking(|| self.reader.effect(&view.state, valid, changes))?;
         effect.warnings.extend(warnings);
 
         let mut receipt = v1::Receipt { index: view.index, revision: view.state.revision(), effect: None };
         if is_committed {
             receipt = self.writer.commit(caller, batch, request_id).await?;
-        } else if is_change {
-            let next = run_blocking(|| view.state.after(&batch))?;
+        } else if let Some(next) = next.transpose()? {
             effect.choices = run_blocking(|| self.reader.choices(&view.state, &next));
         }
         Ok(v1::AppliedConfiguration { receipt: Some(receipt), based_on, is_committed, ..effect })

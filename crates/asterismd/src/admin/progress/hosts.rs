@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use asterism_api::v1;
-use asterism_model::{HostId, NetworkId, NetworkState, Pool, PoolId, target::is_carrier_network};
+use asterism_model::{HostId, Name, NetworkId, NetworkState, Pool, PoolId, target::is_carrier_network};
 use asterism_planner::{
     LaneStatus, SessionEvidence,
     participants::Participants,
@@ -12,7 +12,7 @@ use asterism_planner::{
 
 use super::{
     measure::Moment,
-    touched::{Touched, records},
+    touched::{Touched, owners, records},
 };
 use crate::{leader::LeadingView, live};
 
@@ -32,13 +32,17 @@ impl Moment<'_> {
             let is_written = is_current
                 && lane.waits_in.as_ref().is_some_and(|networks| !networks.iter().any(is_touched))
                 && !awaited.any(|network| is_served_by_pool(state, leading, lane.host, Some(*network)));
-            let (stage, detail) = match (is_written, down.contains(&lane.host)) {
+            let fault = match self.unlinked(touched, lane) {
+                Some(network) => Some(format!("network {network} is not connected to its shared tunnels")),
+                None => down.contains(&lane.host).then(|| "BFD is not up on all of its tunnels".to_owned()),
+            };
+            let (stage, detail) = match (is_written, fault) {
                 (false, _) => (v1::Stage::Committed, live::waiting_for(state, lane)),
-                (true, true) if !lane.conflicts.is_empty() => {
+                (true, Some(_)) if !lane.conflicts.is_empty() => {
                     (v1::Stage::Programmed, lane.conflicts.join("; "))
                 }
-                (true, true) => (v1::Stage::Programmed, "BFD is not up on all of its tunnels".into()),
-                (true, false) => (v1::Stage::Verified, String::new()),
+                (true, Some(fault)) => (v1::Stage::Programmed, fault),
+                (true, None) => (v1::Stage::Verified, String::new()),
             };
             let (host, is_unreachable) = (state.host_label(lane.host), self.is_unreachable(lane));
             v1::HostProgress { host, stage: stage.into(), is_unreachable, detail }
@@ -53,6 +57,16 @@ impl Moment<'_> {
         let mut hosts: Vec<_> = hosts.filter_map(|host| leading.lane(host.id)).map(progress).collect();
         hosts.sort_by(|a, b| a.host.cmp(&b.host));
         hosts
+    }
+
+    /// A touched member whose link to its trunk the host does not show. Tunnels are up without it.
+    fn unlinked(&self, touched: &Touched, lane: &LaneStatus) -> Option<&Name> {
+        let (host, picture) = (self.view.state.hosts().get(&lane.host)?, lane.picture.as_ref()?);
+        let networks = if touched.hosts.contains(&host.id) { &touched.rows } else { &touched.tunnels };
+        let mut members =
+            records(&self.view.state, networks).filter(|it| it.trunk.is_some() && it.spans(host));
+        let shown = |member| picture.trunk_links.get(&member)?.trunk;
+        members.find(|it| shown(it.id) != it.trunk).map(|it| &it.name)
     }
 
     fn is_unreachable(&self, lane: &LaneStatus) -> bool {
@@ -73,11 +87,12 @@ impl Moment<'_> {
     fn tunnels_not_up(&self, touched: &Touched) -> BTreeSet<HostId> {
         let (members, mut hosts) = (Participants::of(&self.view.state), BTreeSet::new());
         let networks = if touched.hosts.is_empty() { &touched.tunnels } else { &touched.rows };
-        for network in records(&self.view.state, networks) {
+        let (state, whole) = (&self.view.state, owners(&self.view.state, &touched.tunnels));
+        for network in owners(state, networks).into_iter().filter_map(|id| state.network_or_trunk(id)) {
             for link in live::links_among(&members, Some(self.leading), network) {
                 let ends = [link.from, link.to];
-                let is_touched = touched.tunnels.contains(&network.id)
-                    || ends.iter().any(|end| touched.hosts.contains(end));
+                let is_touched =
+                    whole.contains(&network.id) || ends.iter().any(|end| touched.hosts.contains(end));
                 if is_touched
                     && link.kind != live::LinkKind::Probe
                     && ends.iter().all(|end| self.leading.evidence.answers(*end))

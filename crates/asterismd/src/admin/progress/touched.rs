@@ -12,7 +12,7 @@ pub(super) struct Touched {
     pub hosts: BTreeSet<HostId>,
     /// Networks whose tunnels must all be up. Includes `networks`.
     pub tunnels: BTreeSet<NetworkId>,
-    /// Networks whose rows must be written. Includes `tunnels`, and the networks of `hosts`.
+    /// Networks whose rows must be written. Includes `tunnels`, the networks of `hosts`, and their trunks.
     pub rows: BTreeSet<NetworkId>,
     /// The pools whose hosts may have to change.
     pub pools: BTreeSet<PoolId>,
@@ -58,6 +58,7 @@ impl Touched {
         }
         touched.tunnels.extend(&touched.networks);
         touched.rows.extend(&touched.tunnels);
+        touched.rows.append(&mut owners(state, &touched.rows));
         touched.pools.extend(records(state, &touched.rows).flat_map(|network| network.pools.keys()));
         touched
     }
@@ -84,6 +85,12 @@ impl Touched {
     }
 }
 
+/// The trunks and networks whose tunnels these networks use.
+pub(super) fn owners(state: &NetworkState, networks: &BTreeSet<NetworkId>) -> BTreeSet<NetworkId> {
+    networks.iter().map(|network| state.owner_id(*network)).collect()
+}
+
+/// Leaves out trunks.
 pub(super) fn records<'a>(
     state: &'a NetworkState,
     networks: &BTreeSet<NetworkId>,
@@ -92,5 +99,5 @@ pub(super) fn records<'a>(
 }
 
 fn has_moved(state: &NetworkState, network: NetworkId, since: u64) -> bool {
-    state.topologies().get(&network).is_some_and(|topology| topology.revision >= since)
+    state.topology(network).is_some_and(|topology| topology.revision >= since)
 }

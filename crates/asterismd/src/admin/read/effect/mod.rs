@@ -1,5 +1,8 @@
 //! The effect of a change on VMs, for commands, files and HTTP alike.
 
+mod moves;
+mod slowdown;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_api::{ApiError, convert, v1};
@@ -7,16 +10,22 @@ use asterism_model::{
     DeletedNetwork, FeatureLevel, Host, Listing, Name, NetworkId, NetworkState, PoolId,
     config::{Change, FieldChange, Impact, Resource, Scope},
 };
-use asterism_planner::vms::{Directory, VmPort, ports};
+use asterism_planner::{
+    plan,
+    vms::{Directory, VmPort, ports},
+};
 
+use self::moves::Moves;
 use super::{Reader, require_leading};
 use crate::{admin::pool_vms, leader::LeadingView, pools::hazards};
 
 impl Reader {
-    /// The changes with their VMs, and a warning for each group of VMs that loses a network.
+    /// The changes from `state` to `next` with their VMs, and a warning for each group of VMs that loses a
+    /// network.
     pub fn effect(
         &self,
         state: &NetworkState,
+        next: &NetworkState,
         changes: Vec<Change>,
     ) -> Result<v1::AppliedConfiguration, ApiError> {
         let shown = self.view.borrow().clone();
@@ -24,6 +33,12 @@ impl Reader {
         // Built at the first use, since most changes affect no VM.
         let (mut index, mut all_silent) = (None, BTreeSet::new());
         effect.warnings.extend(shown.leading.iter().flat_map(|leading| new_vlans(state, leading, &changes)));
+        effect.warnings.extend(shown.leading.as_ref().and_then(|leading| {
+            slowdown::warning(state, next, || {
+                plan(next, &leading.evidence, &self.timeouts, self.clock.tick())
+            })
+        }));
+        let moves = Moves::between(state, next);
         for mut change in changes {
             if let Some(exposure) = change.exposure.take() {
                 effect.ends_isolation = true;
@@ -39,13 +54,17 @@ impl Reader {
                     continue;
                 }
                 if disconnects && !vms.is_empty() {
-                    let warning =
-                        format!("{}: {text}: {}", change.resource, vms.iter().collect::<Listing<_>>());
-                    effect.warnings.push(warning.replace(char::is_control, " "));
+                    effect.warnings.push(warning_about(&change.resource, &text, &vms));
                 }
                 effect.disconnects |= disconnects && !(vms.is_empty() && silent.is_empty());
                 all_silent.extend(silent);
                 impacts.push(v1::VmImpact { text, disconnects, vms: vms.into_iter().collect() });
+            }
+            // A move has a pause among its impacts, so the index exists.
+            for impact in index.iter().flat_map(|index| moves.impacts(index, &change.resource)) {
+                effect.disconnects |= impact.disconnects;
+                effect.warnings.push(warning_about(&change.resource, &impact.text, &impact.vms));
+                impacts.push(impact);
             }
             effect.changes.push(convert::resource_change(change, impacts));
         }
@@ -68,7 +87,10 @@ impl Reader {
             let records = state.networks().get(&port.network).zip(state.hosts().get(&port.host));
             let picture = leading.evidence.pictures.get(&port.host);
             records.is_none_or(|(network, host)| !network.spans(host))
-                && picture.is_some_and(|it| it.tunnels().of(port.network).next().is_some())
+                && picture.is_some_and(|it| {
+                    it.tunnels().of(port.network).next().is_some()
+                        || it.shown().trunk_links.contains_key(&port.network)
+                })
         };
         let warnings = index.ports.iter().filter_map(|(network, ports)| {
             let vms: Listing<String> = ports.iter().filter(loses_tunnels).map(|it| index.name(it)).collect();
@@ -90,6 +112,12 @@ impl Reader {
             state.deleted_named(name).find(|it| !index.in_pools(it.identity.id, |_| true).vms.is_empty());
         Ok(found.map(|deleted| state.restorable(deleted)))
     }
+}
+
+fn warning_about<'a>(resource: &Resource, text: &str, vms: impl IntoIterator<Item = &'a String>) -> String {
+    let vms = Listing::from_iter(vms);
+    let colon = if vms.is_empty() { "" } else { ": " };
+    format!("{resource}: {text}{colon}{vms}").replace(char::is_control, " ")
 }
 
 /// One warning for each VLAN that becomes the transport of networks.

@@ -185,6 +185,7 @@ test!(settings_are_shown_and_changed, |setup| {
         BFD budget:   4000 packets/s per host
         mode:         active
         auto-extend:  off
+        tunnels:      own by default
         $ cluster settings --mode read-only --wait committed
         settings changed (committed, revision 1)
         $ cluster settings -o json
@@ -194,7 +195,8 @@ test!(settings_are_shown_and_changed, |setup| {
           "index": [..],
           "bfd_budget": 4000,
           "mode": "read_only",
-          "auto_extend": false
+          "auto_extend": false,
+          "default_tunnels": "own"
         }
     "#]]);
 });

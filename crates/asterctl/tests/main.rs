@@ -26,6 +26,7 @@ mod pki;
 mod pools;
 mod recovery;
 mod setup;
+mod sharing;
 mod undo;
 mod vms;
 mod ways;

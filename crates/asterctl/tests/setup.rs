@@ -70,6 +70,21 @@ impl Setup {
         self.cluster.until_answer("the port is known", v1::ListVmsRequest::default(), has_it).await;
     }
 
+    /// Reports BFD as up in a bridge of the first hosts, as their switches would. They then count as alive.
+    pub fn report_tunnels_up(&self, hosts: usize, bridge: &str) {
+        for host in &self.hosts[..hosts] {
+            for tunnel in host.vsctl(&["list-ifaces", bridge]).lines() {
+                host.vsctl(&[
+                    "set",
+                    "Interface",
+                    tunnel,
+                    "bfd_status:state=up",
+                    "bfd_status:forwarding=true",
+                ]);
+            }
+        }
+    }
+
     /// Starts a pool whose master is at `$XAPI`, with the certificate `$FINGERPRINT`.
     pub fn start_xapi(&mut self, seed: u8) -> Simulator {
         let simulator = pool::pool(seed, 2);

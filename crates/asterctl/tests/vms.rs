@@ -53,7 +53,7 @@ async fn plain_host(setup: &mut Setup, ports: &[(&str, &str)]) {
 }
 
 /// Runs the program on a pseudo-terminal and types `answer`. Returns the exit code and the terminal's output.
-fn on_a_terminal(setup: &Setup, words: &str, answer: &str) -> (i32, String) {
+pub fn on_a_terminal(setup: &Setup, words: &str, answer: &str) -> (i32, String) {
     let terminal = openpty(None, None).unwrap();
     let mut screen = File::from(terminal.master);
     screen.write_all(answer.as_bytes()).unwrap();

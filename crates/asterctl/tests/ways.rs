@@ -32,6 +32,8 @@ fn rows(setup: &Setup) -> Vec<Row> {
         ),
         ("network update red --shape mesh", "networks/red", json!({"shape": "mesh"}), "verified"),
         ("network update solo --mtu 1400", "networks/solo", json!({"mtu": 1400}), "verified"),
+        ("network update solo --tunnels shared", "networks/solo", json!({"tunnels": "shared"}), "verified"),
+        ("network update solo --tunnels own", "networks/solo", json!({"tunnels": "own"}), "verified"),
         ("network update solo --encrypted on", "networks/solo", json!({"is_encrypted": true}), "verified!"),
         ("network update solo --encrypted off", "networks/solo", json!({"is_encrypted": false}), "verified"),
         (
@@ -115,11 +117,7 @@ async fn check(mut setup: Setup, way: Way) {
 /// Adds a network whose tunnels are up. A host without such a tunnel is judged dead after ten seconds.
 fn keep_hosts_alive(setup: &Setup) {
     setup.ok("network create alive --pool p1:storage,prefer=b --pool p2:storage --resilience single");
-    for host in &setup.hosts[..4] {
-        for tunnel in host.vsctl(&["list-ifaces", "ast3"]).lines() {
-            host.vsctl(&["set", "Interface", tunnel, "bfd_status:state=up", "bfd_status:forwarding=true"]);
-        }
-    }
+    setup.report_tunnels_up(4, "ast3");
 }
 
 fn run(setup: &Setup, words: &str, options: &[(&str, &str)]) -> Option<(Value, String)> {

@@ -49,17 +49,26 @@ export function alarmList(alarms) {
   );
 }
 
-export const alarmsAbout = (status, about) => alarmList(status.alarms.filter((it) => it.about === about));
+export function alarmsAbout({ alarms }, about) {
+  const isAbout = (it) => it.about === about || it.networks?.some((name) => `network ${name}` === about);
+  return alarmList(alarms.filter(isAbout));
+}
 
 /** Links `host p1/a` to its page. */
 function subject(about) {
-  const [, kind, name] = about.match(/^(host|pool|network|controller) ([\w./-]+)$/) ?? [];
+  const [, kind, name] = about.match(/^(host|pool|network|controller) ([\w./-]+)(?:$| and \d+ other)/) ?? [];
   return kind ? h("a", { href: kind === "controller" ? href("replicas", "") : href(`${kind}s`, name) }, about) : about;
+}
+
+/** A filter for the events of a network and of the tunnels that it shares. Without a name, all pass. */
+export function eventsOf(network) {
+  const sharing = readStatus().data?.networks.find((it) => it.name === network)?.sharing;
+  return ({ fields }) => !network || fields.network === network || Number(fields.tunnels_id) === sharing?.tunnels_id;
 }
 
 /** The newest events of a network, or of the cluster. */
 export function recentEvents(network) {
-  const isShown = (event) => !network || event.fields.network === network;
+  const isShown = eventsOf(network);
   return card(
     "Recent events",
     loaded(readEvents(), (events) => eventList(events.filter(isShown))),

@@ -68,7 +68,7 @@ export function networkTable(networks, query) {
       Root: (it) => (isMesh(it) ? "none (mesh)" : hostLink(it.root)),
       "Links up": ({ status }) => status && `${status.links_up} of ${status.links}`,
       Type: (it) => `${it.encapsulation}${it.is_encrypted ? ", encrypted" : ""}`,
-      VNI: (it) => it.vni,
+      VNI: ({ vni, sharing }) => (vni && sharing ? `${vni} (VLAN ${sharing.vlan})` : vni),
     },
   );
 }

@@ -37,9 +37,13 @@ impl Context {
     pub async fn write_message(
         &mut self,
         args: &WriteArgs,
-        operation: v1::write_request::Operation,
+        mut operation: v1::write_request::Operation,
         done: String,
     ) -> Result<()> {
+        // Replicas that can preview may still drop this field, so a successful preview proves nothing.
+        if operation.tunnels_mut().is_some_and(|mode| *mode == i32::from(v1::TunnelMode::Shared)) {
+            self.require_features(operation.clone()).await?;
+        }
         let change = Change::Write(v1::WriteRequest { request_id: None, operation: Some(operation.clone()) });
         if args.dry_run {
             return self.dry_run(&args.output, change).await.map_err(explain);
@@ -187,6 +191,10 @@ fn newest_feature(mut operation: v1::write_request::Operation) -> Option<&'stati
     | UpdateNetwork(v1::UpdateNetwork { set_pools: pools, .. }) = &mut operation
     {
         pools.clear();
+    }
+    // A replica that drops this field has only own tunnels.
+    if let Some(mode) = operation.tunnels_mut().filter(|mode| **mode == i32::from(v1::TunnelMode::Own)) {
+        *mode = v1::TunnelMode::Unspecified.into();
     }
     let operation =
         operation_from_request(&v1::WriteRequest { request_id: None, operation: Some(operation) }).ok()?;

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 use anyhow::Result;
 use asterism_api::{Class, Reason, client::RestoreSnapshot, v1};
 use asterism_model::{
-    ClusterId, ClusterSettings, Mode, Name, NodeId, Operation, SettingsChange, backup::Backup,
+    ClusterId, ClusterSettings, Mode, Name, NodeId, Operation, SettingsChange, TunnelMode, backup::Backup,
 };
 use clap::{Args, Subcommand, builder::BoolishValueParser};
 
@@ -176,6 +176,7 @@ Examples:
   asterctl settings
   asterctl settings --bfd-budget 8000
   asterctl settings --auto-extend on
+  asterctl settings --default-tunnels shared
   asterctl settings --mode read-only && asterctl verify
   asterctl settings --mode active")]
 pub struct Settings {
@@ -190,6 +191,10 @@ pub struct Settings {
     /// Extend a network to an XCP-ng pool when one of its VMs is restored, copied or migrated there
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     auto_extend: Option<bool>,
+
+    /// Tunnels of new networks that are created without --tunnels. Existing networks keep theirs
+    #[arg(long, value_enum, value_name = "TUNNELS")]
+    default_tunnels: Option<TunnelMode>,
 
     #[command(flatten)]
     consistency: ConsistencyArgs,
@@ -211,8 +216,12 @@ impl Settings {
 
     /// The requested change; `None` if the settings are only to be shown.
     pub fn operation(&self) -> Option<Operation> {
-        let change =
-            SettingsChange { bfd_budget: self.bfd_budget, mode: self.mode, auto_extend: self.auto_extend };
+        let change = SettingsChange {
+            bfd_budget: self.bfd_budget,
+            mode: self.mode,
+            auto_extend: self.auto_extend,
+            default_tunnels: self.default_tunnels,
+        };
         (change != SettingsChange::default()).then_some(Operation::ChangeSettings(change))
     }
 }

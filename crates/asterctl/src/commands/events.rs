@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use asterism_api::{Class, Failure, v1};
+use asterism_api::{Class, Client, Failure, v1};
 use asterism_model::{HostRef, Name};
 use clap::Args;
 
@@ -40,7 +40,7 @@ pub struct Events {
     #[arg(long, value_name = "DURATION", value_parser = crate::args::duration)]
     since: Option<Duration>,
 
-    /// Show only events of this network, and outages in its pools
+    /// Show only events of this network and its tunnels, and outages in its pools
     #[arg(long, value_name = "NETWORK")]
     network: Option<Name>,
 
@@ -59,7 +59,8 @@ impl Events {
             after: self.after,
             follow: self.follow,
         };
-        let (pools, since_ms) = (self.pools(context).await?, self.since.map_or(0, ms_before));
+        let mut client = context.client.clone();
+        let (mut record, since_ms) = (self.look_up(&mut client).await?, self.since.map_or(0, ms_before));
         let mut expected = self.after + 1;
         let mut events = context.client.follow(request).await?;
         while let Some(event) = events.next().await? {
@@ -70,9 +71,16 @@ impl Events {
                 ));
             }
             expected = event.sequence.saturating_add(1);
+            if self.follow
+                && event.kind.starts_with("network_")
+                && self.network.as_ref().is_some_and(|it| names(&event, it))
+            {
+                // It may have moved to other tunnels.
+                record = self.record(&mut client).await.unwrap_or(record);
+            }
             if event.at_ms >= since_ms
                 && self.host.as_ref().is_none_or(|host| hosts(&event).contains(host))
-                && self.network.as_ref().is_none_or(|network| is_of_network(&event, network, &pools))
+                && self.network.as_ref().is_none_or(|network| is_of_network(&event, network, &record))
             {
                 output::data(&render(self.read.output.output, &EventView::from(event))?)?;
             }
@@ -80,17 +88,24 @@ impl Events {
         Ok(())
     }
 
-    /// The pools of `--network`. An unknown name only causes a note, since removed objects have events too.
-    async fn pools(&self, context: &mut Context) -> Result<Vec<String>> {
-        let (consistency, mut pools) = (self.read.consistency.to_proto(), Vec::new());
+    /// The record of `--network`. An unknown name only causes a note, since removed objects have events too.
+    async fn look_up(&self, client: &mut Client) -> Result<v1::Network, Failure> {
+        let consistency = self.read.consistency.to_proto();
         if let host @ Some(_) = self.host.as_ref().map(HostRef::to_string) {
-            or_note(context.client.call(v1::ListHostsRequest { consistency, host, pool: None }).await)?;
+            or_note(client.call(v1::ListHostsRequest { consistency, host, pool: None }).await)?;
         }
-        if let network @ Some(_) = self.network.as_ref().map(Name::to_string) {
-            let found = or_note(context.client.call(v1::ListNetworksRequest { consistency, network }).await)?;
-            pools.extend(found.networks.into_iter().flat_map(|network| network.pools.into_keys()));
-        }
-        Ok(pools)
+        or_note(self.record(client).await)
+    }
+
+    async fn record(&self, client: &mut Client) -> Result<v1::Network, Failure> {
+        let Some(network) = &self.network else { return Ok(v1::Network::default()) };
+        let (consistency, network) = (self.read.consistency.to_proto(), Some(network.to_string()));
+        Ok(client
+            .call(v1::ListNetworksRequest { consistency, network })
+            .await?
+            .networks
+            .pop()
+            .unwrap_or_default())
     }
 }
 
@@ -111,12 +126,17 @@ fn hosts(v1::Event { fields, .. }: &v1::Event) -> Vec<HostRef> {
     keys.filter_map(|key| format!("{pool}{}", fields.get(key)?).parse().ok()).collect()
 }
 
-fn is_of_network(event: &v1::Event, network: &Name, pools: &[String]) -> bool {
-    let names_it = |key: &str| event.fields.get(key).is_some_and(|name| name == network.as_str());
+fn names(event: &v1::Event, network: &Name) -> bool {
+    let has_it = |key: &str| event.fields.get(key).is_some_and(|name| name == network.as_str());
+    has_it("network") || (event.kind == "network_renamed" && has_it("to"))
+}
+
+fn is_of_network(event: &v1::Event, network: &Name, record: &v1::Network) -> bool {
     let is_outage = event.fields.contains_key("since");
-    names_it("network")
-        || (event.kind == "network_renamed" && names_it("to"))
-        || (is_outage && hosts(event).iter().all(|host| pools.contains(&host.pool.to_string())))
+    let tunnels = record.sharing.as_ref().zip(event.fields.get("tunnels_id"));
+    names(event, network)
+        || tunnels.is_some_and(|(sharing, id)| id.parse() == Ok(sharing.tunnels_id))
+        || (is_outage && hosts(event).iter().all(|host| record.pools.contains_key(host.pool.as_str())))
 }
 
 pub(super) fn render(format: Format, event: &EventView) -> Result<String> {

@@ -19,6 +19,10 @@ const SHAPES = [
   ["stars", "Stars: through centers"],
   ["mesh", "Mesh: direct tunnels"],
 ];
+const TUNNELS = [
+  ["own", "Own"],
+  ["shared", "Shared with equal networks"],
+];
 const RESILIENCES = [
   ["dual", "Dual: center and standby"],
   ["single", "Single: center only"],
@@ -37,6 +41,7 @@ const HELP = {
   Encapsulation: "The tunnel protocol. Firewalls between the hosts must let it pass.",
   VNI: "The number that identifies this network in tunnels.",
   MTU: "The largest IP packet of a VM. With the tunnel's headers, it must fit the transport.",
+  Tunnels: "Networks with equal pools and settings can share tunnels, and fail over like one. It costs 4 bytes of MTU.",
   Shape: "Stars need few tunnels. A mesh has the shortest paths, and a tunnel for each pair of hosts.",
   Resilience: "With a standby, switches fail over by themselves. Without one, they wait for an election.",
   "Failure detection": "Fast detection sends more probes, and costs the hosts more CPU time.",
@@ -70,6 +75,7 @@ export function networkForm(config, status, isNew) {
       isNew && field("Encapsulation", choice(config, "encapsulation", ENCAPSULATIONS)),
       isNew && field("VNI", number("requested_vni", 2 ** 24 - 1)),
       field("MTU", number("mtu", 2 ** 16 - 1)),
+      field("Tunnels", tunnels(config, isNew)),
       field("Shape", choice(config, "shape", SHAPES)),
       field("Resilience", choice(config, "resilience", RESILIENCES)),
       field("Failure detection", choice(config, "detection", DETECTIONS)),
@@ -101,6 +107,12 @@ function gatewayFields(config, pools) {
         ),
     ],
   );
+}
+
+/** The configuration of an existing network may omit `own`. */
+function tunnels(config, isNew) {
+  if (isNew) return choice(config, "tunnels", [["", "The cluster's default"], ...TUNNELS]);
+  return choice(config, "tunnels", TUNNELS, { value: config.tunnels ?? "own" });
 }
 
 function encryption(config) {

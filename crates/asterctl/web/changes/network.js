@@ -22,6 +22,7 @@ const FLAGS = {
   encapsulation: "--encapsulation",
   requested_vni: "--vni",
   mtu: "--mtu",
+  tunnels: "--tunnels",
   shape: "--shape",
   resilience: "--resilience",
   detection: "--detection",

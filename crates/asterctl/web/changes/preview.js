@@ -1,7 +1,7 @@
 // Shows the result of a dry run: the plan, its effect on VMs, and the equivalent command.
 
 import { h } from "../dom.js";
-import { commandLine, term } from "../text.js";
+import { commandLine, counted, term } from "../text.js";
 import { facts, listed, prose } from "../widgets.js";
 
 const NAMED_VMS = 20;
@@ -41,8 +41,9 @@ function settings({ action, fields }) {
   return action === "create" ? h("details", h("summary", "Settings"), list) : list;
 }
 
-function choice({ network, pool, subject, from, to }) {
-  return h("li", network, pool && `, pool ${pool}`, `: ${term(subject)} `, transition(from, to));
+function choice({ network, other_networks, pool, subject, from, to }) {
+  const others = other_networks > 0 && ` and ${counted(other_networks, "other network")}`;
+  return h("li", network, others, pool && `, pool ${pool}`, `: ${term(subject)} `, transition(from, to));
 }
 
 function impact({ text, disconnects, vms }) {

@@ -1,7 +1,7 @@
 // The events and the audit trail, newest first.
 
 import { h } from "../dom.js";
-import { eventText } from "../panels.js";
+import { eventsOf, eventText } from "../panels.js";
 import { route } from "../route.js";
 import { isOperator, read, readEvents } from "../store.js";
 import { compareNames, matches, term } from "../text.js";
@@ -28,10 +28,12 @@ const distinct = (items, value) => [...new Set(items?.map(value))].sort(compareN
 const passes = (filter, value) => !filter || filter === value;
 const sequence = (entry) => entry.sequence;
 
-export function eventsPage() {
+export function eventsPage({ networks }) {
   const { q, kind, network } = route().params;
   const events = readEvents();
-  const isShown = (it) => passes(kind, it.event) && passes(network, it.fields.network) && matches(q, [it.text]);
+  const isOfNetwork = eventsOf(network);
+  const sharers = networks.filter((it) => it.sharing);
+  const isShown = (it) => passes(kind, it.event) && isOfNetwork(it) && matches(q, [it.text]);
   return [
     heading(
       "Events",
@@ -46,7 +48,7 @@ export function eventsPage() {
       choiceFilter(
         "network",
         "All networks",
-        distinct(events.data, (it) => it.fields.network),
+        distinct(events.data?.concat(sharers), (it) => it.name ?? it.fields.network),
       ),
     ),
     card(

@@ -11,7 +11,20 @@ import { networkState, networkTable } from "../tables.js";
 import { compareNames, isMesh } from "../text.js";
 import { picture } from "../topology/picture.js";
 import { hasCenters, selectionCard } from "../topology/selection.js";
-import { card, choiceFilter, facts, heading, hostLink, loaded, note, poolLink, prose, textFilter } from "../widgets.js";
+import {
+  card,
+  choiceFilter,
+  facts,
+  heading,
+  hostLink,
+  listed,
+  loaded,
+  networkLink,
+  note,
+  poolLink,
+  prose,
+  textFilter,
+} from "../widgets.js";
 
 export function networksPage({ networks, hosts, pools }) {
   const buttons = [changeButton("Restore", "restore"), changeButton("Create network", "create")];
@@ -48,7 +61,7 @@ export function networkPage(status, name) {
           card("Explanation", explanation(networkPath(name))),
           vmCard((vm) => vm.network === name),
         ),
-        network && h("div.stack", attachCard(network, status.pools), settingsCard(network)),
+        network && h("div.stack", attachCard(network, status.pools), settingsCard(network, topology)),
       ),
     ]),
   ];
@@ -83,7 +96,13 @@ function gatewayBanner({ text, hosts }) {
   );
 }
 
-function settingsCard(network) {
+function sharingText({ vlan, shared_with }) {
+  const others = shared_with.length > 0 ? listed(shared_with, networkLink, 20) : "no other network yet";
+  return ["shared with ", others, `; VLAN ${vlan}`];
+}
+
+/** Only the topology names all networks that share the tunnels. */
+function settingsCard(network, { sharing }) {
   const forStars = (value) => value && [value, isMesh(network) && " (not used in a mesh)"];
   const attachment = ([pool, { transport, bridge, preferred_host }]) =>
     h(
@@ -99,6 +118,7 @@ function settingsCard(network) {
       Description: network.description,
       Encapsulation: network.encapsulation,
       VNI: network.vni,
+      Tunnels: sharing ? sharingText(sharing) : "own",
       MTU: network.mtu,
       Shape: network.conversion?.text ?? network.shape,
       Resilience: forStars(network.resilience),

@@ -8,7 +8,7 @@ use asterism_api::{
     v1::{self, write_request::Operation},
 };
 use asterism_model::{
-    Authentication, Detection, Encapsulation, Gateway, Name, NetworkSpec, Resilience, Vni,
+    Authentication, Detection, Encapsulation, Gateway, Name, NetworkSpec, Resilience, TunnelMode, Vni,
     config::ShapeConfig,
 };
 use clap::Args;
@@ -29,6 +29,7 @@ Examples:
   asterctl network create red --pool p1:storage,prefer=a --pool p2:storage --prefer-pool p1 --mtu 1400 --vni 100
   asterctl network create voice --pool p1:storage --detection fast   # find dead tunnels within 50 ms
   asterctl network create data --pool p1:storage --shape mesh        # direct tunnels, no centers
+  asterctl network create team --pool p1:storage --tunnels shared    # one set of tunnels for many networks
   asterctl network create gray --pool xcp:network=Storage --pool p1:storage
   asterctl network create office --pool p1:storage --gateway p1:br1,vlan=120
   asterctl network create plain --pool p1:storage --resilience single
@@ -59,6 +60,11 @@ pub struct Create {
     /// VNI or GRE key, 1 to 16777215 [default: a free one]
     #[arg(long, value_parser = parse_vni)]
     vni: Option<Vni>,
+
+    /// Whether the network shares its tunnels with others; `shared` suits many networks [default: that of
+    /// `asterctl settings`, if the network can share]
+    #[arg(long, value_enum)]
+    tunnels: Option<TunnelMode>,
 
     /// Which hosts have a tunnel between them. A mesh stores the options for stars, and uses them after a
     /// conversion
@@ -119,6 +125,7 @@ impl Create {
             preferred_pool: self.prefer_pool.clone(),
             is_encrypted: self.encrypted,
             authentication: self.authentication,
+            tunnels: self.tunnels,
             gateway: self.gateway.clone(),
         };
         Ok(v1::CreateNetwork {

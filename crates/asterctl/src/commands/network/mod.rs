@@ -145,7 +145,7 @@ impl Rename {
 ///
 /// The new paths are up before the old ones are removed. The host stays center until it fails or the center
 /// is moved again. Naming the current center cancels a move in progress. For a lasting preference use
-/// `asterctl network update --prefer-host`.
+/// `asterctl network update --prefer-host`. Networks that share its tunnels move too.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -207,7 +207,7 @@ impl MoveCenter {
 /// The star-center of that pool becomes the root of the network. The new paths are up before the old ones are
 /// removed. The pool stays pool-center until it fails or the pool-center is moved again. Naming the current
 /// pool-center cancels a move in progress. For a lasting preference use `asterctl network update
-/// --prefer-pool`.
+/// --prefer-pool`. Networks that share its tunnels move too.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

@@ -8,7 +8,8 @@ use asterism_api::{
     v1::{self, write_request::Operation},
 };
 use asterism_model::{
-    Authentication, Detection, Gateway, HostRef, Name, NetworkChange, Resilience, config::ShapeConfig,
+    Authentication, Detection, Gateway, HostRef, Name, NetworkChange, Resilience, TunnelMode,
+    config::ShapeConfig,
 };
 use clap::{Args, ValueEnum};
 
@@ -35,6 +36,7 @@ Examples:
   asterctl network update blue --resilience dual      # no packet loss, also when changing back
   asterctl network update blue --shape mesh           # waits until all hosts have direct paths
   asterctl network update blue --encrypted on --mtu 1413     # IPsec takes 37 bytes of each packet
+  asterctl network update blue --tunnels shared --mtu 1446   # the VLAN tag takes 4 bytes
   asterctl network update blue --gateway p1:br1,vlan=120
   asterctl network update blue --no-prefer-pool --no-prefer-host p1")]
 pub struct Update {
@@ -62,6 +64,11 @@ pub struct Update {
     /// stores the options for stars, and uses them after a conversion
     #[arg(long, value_enum)]
     shape: Option<ShapeConfig>,
+
+    /// Move the network to shared tunnels, or to its own. Traffic pauses for up to 3 s. In shared tunnels, a
+    /// change of pools or of settings for tunnels and centers is such a move too
+    #[arg(long, value_enum)]
+    tunnels: Option<TunnelMode>,
 
     /// Redundancy of the tunnels (stars only)
     #[arg(long, value_enum)]
@@ -128,6 +135,7 @@ impl Update {
             detection: self.detection,
             is_encrypted: self.encrypted.map(|switch| matches!(switch, Switch::On)),
             authentication: self.authentication,
+            tunnels: self.tunnels,
             gateway: self.gateway.clone().map(Some).or(self.no_gateway.then_some(None)),
             shape: self.shape.map(Into::into),
             set_pools: BTreeMap::new(),

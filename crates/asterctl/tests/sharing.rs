@@ -1,0 +1,144 @@
+//! Networks in shared tunnels: choosing them, views, events, previews and waits.
+
+use asterism_api::v1;
+use asterism_rig::until_true;
+use serde_json::{Value, json};
+
+use crate::{setup::Setup, vms::on_a_terminal};
+
+fn create(setup: &Setup, networks: &[&str]) {
+    for network in networks {
+        setup.ok(&format!("network create {network} --pool p1:storage --tunnels shared"));
+    }
+}
+
+fn document(setup: &Setup, words: &str) -> Value {
+    serde_json::from_str(&setup.ok(&format!("{words} -o json"))).unwrap()
+}
+
+#[track_caller]
+fn assert_has(text: &str, part: &str) {
+    assert!(text.contains(part), "no `{part}` in: {text}");
+}
+
+test!(the_default_applies_to_new_networks_that_can_share, |setup| {
+    setup.add_pool("p1", &[]);
+    setup.ok("network create old --pool p1:storage");
+    setup.ok("settings --default-tunnels shared");
+    for words in ["new", "fixed --vni 70", "apart --tunnels own"] {
+        setup.ok(&format!("network create {words} --pool p1:storage"));
+    }
+    let modes = ["old", "new", "fixed", "apart"]
+        .map(|name| document(&setup, &format!("network show {name}"))["tunnels"].clone());
+    assert_eq!(modes, ["own", "shared", "own", "own"]);
+    assert_has(&setup.exits(3, "network update fixed --tunnels shared"), "fixed VNI");
+    assert_has(&setup.exits(2, "network update old --tunnels both"), "own, shared");
+});
+
+test!(only_own_tunnels_are_requested_from_a_cluster_that_may_ignore_the_mode, |setup| {
+    setup.add_pool("p1", &[]);
+    setup.relay.edit_answers("GetClusterStatus", |status: &mut v1::ClusterStatus| status.feature_level = 4);
+    for words in [
+        "network create red --pool p1:storage --tunnels",
+        "network update red --tunnels",
+        "settings --default-tunnels",
+    ] {
+        for mode in ["shared", "shared --dry-run"] {
+            assert_has(&setup.exits(3, &format!("{words} {mode}")), "needs feature level 5");
+        }
+        setup.ok(&format!("{words} own"));
+    }
+    setup.relay.edit_answers("PreviewWrite", |preview: &mut v1::WritePreview| preview.effect = None);
+    setup.ok("network update red --tunnels own");
+});
+
+test!(a_member_shows_the_shared_topology_and_lists_name_few_others, |setup| {
+    setup.add_pool("p1", &["a"]);
+    create(&setup, &["n1", "n2", "n3", "n4", "n5", "n6", "n7"]);
+    let listed = &document(&setup, "network list")["items"][1];
+    assert_eq!(json!([listed["root"], listed["mtu"], listed["sharing"]["others"]]), json!(["p1/a", 1446, 6]));
+    assert_eq!(listed["sharing"]["shared_with"], json!(["n1", "n3", "n4", "n5", "n6"]));
+    assert_has(&setup.ok("network list"), "(VLAN 7)");
+    assert_has(&setup.ok("network show n2"), "shared with n1, n3, n4, n5, n6, n7; VLAN 2");
+    for format in ["", "-o dot", "-o svg"] {
+        assert_has(
+            &setup.ok(&format!("topology n2 {format}")),
+            "VLAN 2 in tunnels shared with 6 other networks",
+        );
+    }
+    assert_eq!(document(&setup, "topology n2")["root"], "p1/a");
+    assert_eq!(document(&setup, "host show p1/a")["offices"][6]["network"], "n7");
+});
+
+test!(a_move_names_the_other_networks_and_is_one_event_of_each, |setup| {
+    setup.add_pool("p1", &["a", "b", "c"]);
+    create(&setup, &["blue", "green", "red"]);
+    let (words, others) = ("network move-center green --to p1/c", "of green move too: blue, red");
+    assert_has(&setup.exits(10, &format!("{words} --dry-run")), others);
+    assert_has(&setup.ok(&format!("{words} --wait committed")), others);
+    setup.ok("network create apart --pool p1:storage --wait committed");
+    for (filter, count) in [("", 1), ("--network blue", 1), ("--network red", 1), ("--network apart", 0)] {
+        let events = setup.ok(&format!("events {filter}"));
+        let moves = Vec::from_iter(events.lines().filter(|line| line.contains("moves to c")));
+        assert_eq!(moves.len(), count, "{filter}: {events}");
+        moves.iter().for_each(|line| assert_has(line, "network blue and 2 other networks, pool p1"));
+    }
+});
+
+test!(a_wait_covers_the_link_and_the_shared_tunnels, |setup| {
+    setup.add_pool("p1", &["a", "b"]);
+    create(&setup, &["blue", "red"]);
+    let links = || {
+        setup.hosts.iter().filter(|host| !host.vsctl(&["find", "Port", "name=aq2"]).trim().is_empty()).count()
+    };
+    assert_eq!(links(), 2);
+    assert_has(
+        &setup.exits(8, "network update red --mtu 1400 --wait verified --wait-timeout 1s"),
+        "not verified",
+    );
+    for (words, expected) in
+        [("update red --tunnels own", 0), ("update red --tunnels shared", 2), ("delete red", 0)]
+    {
+        setup.ok(&format!("network {words}"));
+        assert_eq!(links(), expected, "{words}");
+    }
+});
+
+test!(the_preview_of_a_move_names_what_vms_lose, |setup| {
+    setup.add_pool("p1", &["a", "b"]);
+    setup.ok("network create blue --pool p1:storage");
+    setup.hosts[1].vsctl(&["set", "Open_vSwitch", ".", "other_config:vlan-limit=2"]);
+    setup.hosts[1].vsctl(&["add-port", "ast1", "big", "--", "set", "Interface", "big", "mtu=1450"]);
+    setup.attach(1, "ast1", "db").await;
+    setup.attach(0, "ast1", "web").await;
+    assert_has(&setup.exits(3, "network update blue --tunnels shared --dry-run"), "1446");
+
+    let words = "network update blue --tunnels shared --mtu 1446 --shape mesh";
+    let preview = setup.exits(10, &format!("{words} --dry-run"));
+    assert_has(&preview, "traffic pauses for up to 3 s");
+    assert_has(&preview, "largest packets are lost: big on p1/b\n");
+    assert_has(&preview, "without vlan-limit=2 (p1/a): web on p1/a\n");
+    assert!(!preview.contains("twice") && !preview.contains("cut off"), "{preview}");
+
+    setup.hosts[0].kill();
+    let is_cut_off = || setup.exits(10, &format!("{words} --dry-run")).contains("hosts answer again (p1/a)");
+    until_true("the preview names the silent host", is_cut_off).await;
+    let (code, shown) = on_a_terminal(&setup, words, "\n");
+    assert!(code == 2 && shown.contains("[y/N]"), "{code}: {shown}");
+});
+
+test!(a_network_that_slows_the_failover_of_others_is_told_to_share, |setup| {
+    setup.add_pool("p1", &["a", "b"]);
+    setup.ok("network create n1 --pool p1:storage");
+    setup.report_tunnels_up(2, "ast1");
+    for words in ["n2", "n3", "n4 --tunnels shared", "n5 --tunnels shared"] {
+        let text = setup.ok(&format!("network create {words} --pool p1:storage"));
+        assert!(!text.contains("slows"), "{text}");
+    }
+    let changed = setup.exits(10, "network update n5 --tunnels own --dry-run");
+    assert_has(&changed, "slows the failover of");
+    let created = setup.ok("network create n6 --pool p1:storage --wait committed");
+    for part in ["slows the failover of", "n2, n3", "instead of 300 ms", "--tunnels shared"] {
+        assert_has(&created, part);
+    }
+});

@@ -41,6 +41,19 @@ test("the routes create, list and delete a network", async (t) => {
   assert.equal((await xo.rest("DELETE", `${path}/red`)).status, 404);
 });
 
+test("networks share tunnels on request and by the cluster's default, with an MTU that fits", async (t) => {
+  const { xo, form, submit } = await loaded(t);
+  const create = (/** @type {object} */ fields) => xo.call("asterism.createNetwork", form("teal", ["p1"], fields));
+  await assert.rejects(create({ tunnels: "both" }), /tunnels: .*shared/);
+  await assert.rejects(create({ tunnels: "shared", mtu: 1458 }), /mtu: 1458 is too large.*1454/);
+  await create({ tunnels: "shared", mtu: 0 });
+  await ctl("settings --default-tunnels shared");
+  t.after(() => ctl("settings --default-tunnels own"));
+  await submit("cyan", ["p1"]);
+  const { mtu, sharing } = await ctl("network show cyan");
+  assert.deepEqual([mtu, sharing.shared_with], [1454, ["teal"]]);
+});
+
 test("sdn-controller keeps the pools that Asterism does not know", async (t) => {
   const { stock, submit } = await loaded(t);
   await submit("My network", ["p3"]);

@@ -81,7 +81,9 @@ function advance(before, alarms, isComplete) {
 }
 
 /** @param {Alarm} alarm @param {Status} status */
-function objectIdsOf({ about }, { pools, networks }) {
+function objectIdsOf({ about, networks: sharers }, { pools, networks }) {
+  // One alarm about shared tunnels must not become one for each network.
+  if (sharers && about.startsWith("network ")) about = `network ${sharers[0]}`;
   const hosts = pools.flatMap((pool) => pool.xapi?.hosts ?? []);
   return [
     ...networks.filter(({ name }) => about === `network ${name}`).flatMap(idsOf),

@@ -13,6 +13,7 @@ const STEP_MS = 10_000;
 const EARLY_ENDS = 2;
 const POLL_MS = 500;
 const OUTCOME_UNKNOWN = [410, 503];
+const SLOWDOWN = /^this change slows the failover /;
 
 class Change {
   #client;
@@ -21,6 +22,8 @@ class Change {
   #stepMs;
   #id = "";
   #isCommitted = false;
+  /** Only the first answer has this warning. @type {string | undefined} */
+  slowdown;
 
   /** @param {Context} context @param {Request} request */
   constructor({ client, settings }, request) {
@@ -64,6 +67,7 @@ class Change {
       const start = performance.now();
       const { status, body } = await this.#client.send({ ...this.#request, headers, path });
       this.#isCommitted = true;
+      this.slowdown ??= body.warnings.find((/** @type {string} */ text) => SLOWDOWN.test(text));
       earlyEnds = performance.now() - start < this.#stepMs * 0.9 ? earlyEnds + 1 : 0;
       if (status !== 202 || earlyEnds === EARLY_ENDS || performance.now() >= this.#deadline) return body;
     }

@@ -22,6 +22,7 @@ async function createNetwork(context, form) {
   const request = { method: "PUT", path: `/networks/${name}`, headers: { "If-None-Match": "*" }, body };
   const change = new Change(context, request);
   const { network, warnings } = await verify(client, change, name);
+  if (change.slowdown && !warnings.includes(change.slowdown)) warnings.push(change.slowdown);
   const ids = poolIds.flatMap((id) => network.pools[poolOf(pools, id)?.name ?? ""]?.xapi_uuid ?? []);
   const isShown = await change.until(() => ids.every((id) => id in xo.getObjects()));
   if (!isShown) warnings.push("XO does not show it yet; check XO's connections to the pools");

@@ -16,6 +16,7 @@ const { labelOf, objectOf, poolOf } = require("./objects.js");
  * @property {boolean} [encrypted]
  * @property {number} [mtu]
  * @property {string} [preferredCenterId]
+ * @property {string} [tunnels] XO's own form lacks it, so the cluster's default applies there.
  */
 
 /** @type {Fields} */
@@ -28,6 +29,7 @@ const FIELDS = {
   encrypted: { type: "boolean", optional: true },
   mtu: { type: "number", optional: true },
   preferredCenterId: { type: "string", optional: true },
+  tunnels: { type: "string", optional: true },
 };
 
 /** @param {object} given @param {Fields} fields */
@@ -66,10 +68,11 @@ function configurationOf(form, objects, pools) {
     description: form.description || undefined,
     encapsulation: form.encapsulation,
     is_encrypted: form.encrypted,
-    // In XO, 0 stands for the default.
+    // In XO, 0 stands for the default. Asterism then leaves room for the tag of shared tunnels.
     mtu: form.mtu || undefined,
     pools: Object.fromEntries(attachments),
     preferred_pool: centerPool,
+    tunnels: form.tunnels,
   };
 }
 

@@ -93,12 +93,13 @@ function storedRules(network) {
  * @param {Network} network
  * @param {string} pool
  */
-function tunnelsOf({ revision, links }, { status }, pool) {
+function tunnelsOf({ revision, links, sharing }, { status }, pool) {
   const ends = links.flatMap((it) => [
     `${it.from} ${it.to} ${it.state_at_from}`,
     `${it.to} ${it.from} ${it.state_at_to}`,
   ]);
-  return [revision, status?.hosts_programmed, ...ends.filter((end) => end.startsWith(`${pool}/`)).sort()].join();
+  const own = ends.filter((end) => end.startsWith(`${pool}/`)).sort();
+  return [revision, sharing?.tunnels_id, status?.hosts_programmed, ...own].join();
 }
 
 module.exports = { RuleKeeper };

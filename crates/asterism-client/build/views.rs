@@ -60,7 +60,7 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("event", "Event", &[Time("at_ms"), Renamed("kind", "event")]),
     ("explanation", "Finding", &[]),
     ("forecast", "Forecast", &[Hidden("mark")]),
-    ("forecast", "NetworkForecast", &[Omitted("gateway"), Computed("cut", "Option<InterruptionView>")]),
+    ("forecast", "NetworkForecast", &[Omitted("gateway same_as"), Computed("cut", "Option<InterruptionView>")]),
     ("forecast", "GatewayForecast", &[
         Hidden("remedy"),
         Added { name: "text", kind: "String", after: "hosts_cut", doc: "For people." },
@@ -97,7 +97,7 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
         Added { name: "revision", kind: "u64", after: "", doc: "The revision that the plan is based on." },
         Added { name: "is_from_leader", kind: "bool", after: "", doc: "Whether the leader answered." },
     ]),
-    ("plan", "PlannedChoice", &[]),
+    ("plan", "PlannedChoice", &[Omitted("other_networks")]),
     ("plan", "PlannedHost", &[]),
     ("pool", "Pool", &[
         Added { name: "management", kind: "&'static str", after: "id",
@@ -146,10 +146,10 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("traffic", "Rate", &[]),
     ("upgrade", "FinalizeUpgradeResponse", &[Named("FinalizedView")]),
     ("verification", "Verification", &[
-        Hidden("mark"),
+        Hidden("mark slowed_failover"),
         Added { name: "is_well", kind: "bool", after: "mark", doc: "Nothing is worse than a note." },
     ]),
-    ("verification", "Problem", &[Omitted("remedy ports pools")]),
+    ("verification", "Problem", &[Omitted("shared_with remedy ports pools"), Hidden("is_local")]),
     ("vif_map", "VifMap", &[
         Added { name: "map", kind: "BTreeMap<String, String>", after: "vifs",
             doc: "The uuid of the target network, by interface uuid." },

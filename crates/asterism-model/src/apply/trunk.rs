@@ -114,6 +114,13 @@ impl NetworkState {
     }
 }
 
+impl PrivateNetwork {
+    /// Networks for which this is equal can share tunnels.
+    pub fn tunnel_settings(&self) -> impl Ord {
+        settings(self)
+    }
+}
+
 pub(super) fn check_sharing(network: &PrivateNetwork) -> Result<(), Refusal> {
     match network.obstacle_to_sharing().filter(|_| network.tunnels == TunnelMode::Shared) {
         Some(why) => Err(Refusal::CannotShare { network: network.name.clone(), why: why.into() }),

@@ -5,7 +5,7 @@ use std::{
     fmt,
 };
 
-use asterism_model::{Host, HostId, HostTarget, NetworkId, NetworkState, PrivateNetwork};
+use asterism_model::{Host, HostId, HostTarget, NetworkId, NetworkState, PrivateNetwork, trunk::tag_of};
 
 use crate::{Targets, links::Fabric, participants::Participants};
 
@@ -35,8 +35,9 @@ pub fn check(state: &NetworkState) -> Vec<Violation> {
         state.hosts().keys().map(|host| (*host, derive.host(*host))).collect();
     for host in targets.values() {
         check_rows(host, &mut found);
+        check_links(state, host, &mut found);
     }
-    for network in state.networks().values() {
+    for network in state.tunnel_owners() {
         let mut report = |what: String| found.push(Violation { network: Some(network.id), what });
         check_ends(state, network, &targets, &mut report);
         if let Some(fabric) = Fabric::of(members, network) {
@@ -69,6 +70,22 @@ fn check_rows(target: &HostTarget, found: &mut Vec<Violation>) {
                 );
             }
         }
+    }
+}
+
+/// A member's bridge leads to its own trunk, and to nothing else. Any further port could close a loop.
+fn check_links(state: &NetworkState, target: &HostTarget, found: &mut Vec<Violation>) {
+    let mut tags = BTreeSet::new();
+    for (id, bridge) in &target.bridges {
+        let what = match bridge.trunk {
+            trunk if trunk != state.networks().get(id).and_then(|it| it.trunk) => "has the wrong trunk",
+            Some(_) if !bridge.ports.is_empty() => "has both a trunk and ports",
+            Some(trunk) if !target.bridges.contains_key(&trunk) => "lacks the bridge of its trunk",
+            Some(trunk) if !tags.insert((trunk, tag_of(*id))) => "has the tag of another network",
+            Some(_) | None => continue,
+        };
+        found
+            .push(Violation { network: Some(*id), what: format!("{}: {} {what}", target.host, bridge.name) });
     }
 }
 

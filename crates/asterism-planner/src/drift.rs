@@ -3,6 +3,8 @@
 use asterism_model::{
     HostDiff, HostId, ObservedHost,
     gateway::{patch_name, vlan_port_name},
+    target::bridge_name,
+    trunk::tag_of,
 };
 
 use crate::{Targets, diff::diff};
@@ -47,6 +49,19 @@ pub fn lines(diff: &HostDiff) -> Vec<String> {
         diff.add_vlan_ports
             .iter()
             .map(|(network, it)| format!("+ port {} on {}", vlan_port_name(*network), it.bridge_name)),
+    );
+    for (member, trunk) in &diff.add_trunk_links {
+        lines.push(format!(
+            "+ patch ports between {} and {}, tag {}",
+            bridge_name(*member),
+            bridge_name(*trunk),
+            tag_of(*member)
+        ));
+    }
+    lines.extend(
+        diff.flush_link_ends
+            .iter()
+            .map(|(_, end)| format!("~ port {}: clears its learned addresses", end.name)),
     );
     lines.extend(diff.change_bridges.iter().map(|it| format!("~ bridge {}", it.name)));
     for change in &diff.change_ports {

@@ -59,7 +59,7 @@ pub struct Candidate {
     pub bfd: BfdLoad,
 }
 
-/// Explains one network; `None` if it does not exist.
+/// Explains one network; `None` if it does not exist. A member has the choices of its trunk.
 pub fn explain<'a>(
     state: &'a NetworkState,
     network: NetworkId,
@@ -67,7 +67,7 @@ pub fn explain<'a>(
     timeouts: &HealthTimeouts,
     now: Tick,
 ) -> Option<Explanation<'a>> {
-    let network = state.networks().get(&network)?;
+    let (subject, network) = (state.networks().get(&network)?, state.tunnel_owner(network)?);
     let topology = state.topologies().get(&network.id);
     let Plan { changes, findings, .. } = plan(state, evidence, timeouts, now);
     let verdicts = judge(state, evidence, timeouts, now);
@@ -114,7 +114,7 @@ pub fn explain<'a>(
         PoolExplanation { pool: *pool, star, candidates }
     });
     Some(Explanation {
-        network,
+        network: subject,
         topology,
         pools: pools.collect(),
         findings: findings

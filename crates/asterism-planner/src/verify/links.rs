@@ -50,12 +50,12 @@ impl Inspector<'_> {
             let all: Vec<String> = uplinks.iter().map(|uplink| self.label(*uplink)).collect();
             let text = format!(
                 "network {}: {label} has no path to the root: its tunnels to {} are down",
-                network.name,
+                self.checked.label(network),
                 all.join(", ")
             );
             self.report(Severity::Broken, Kind::CutOff, place, text);
         } else if let Some(bond) = view.and_then(View::stopped_bond) {
-            let (name, bond) = (&network.name, &bond.name);
+            let (name, bond) = (self.checked.label(network), &bond.name);
             let text = format!("network {name}: {label} has no path to the root: its bond uses no tunnel");
             // Deleting the port may not help: the leader can restore it before the switch notices.
             let remedy = format!(
@@ -71,7 +71,10 @@ impl Inspector<'_> {
                 Link::Down(end, other) => {
                     let severity = if is_cut_off { Severity::Broken } else { Severity::Degraded };
                     let (near, far) = (self.label(end), self.label(other));
-                    let text = format!("network {}: BFD from {near} to {far} is not up", network.name);
+                    let text = format!(
+                        "network {}: BFD from {near} to {far} is not up",
+                        self.checked.label(network)
+                    );
                     let place = Place { peer: Some(other), ..place.at(end) };
                     self.report(severity, Kind::LinkDown, place, text);
                 }
@@ -100,12 +103,13 @@ impl Inspector<'_> {
             Link::Up | Link::Unseen => {}
             Link::ComingUp => self.report_coming_up(network, host, peer),
             Link::Down(..) => {
-                let (name, one, other) = (&network.name, self.label(host), self.label(peer));
+                let (name, one, other) = (self.checked.label(network), self.label(host), self.label(peer));
                 let (severity, effect) = match is_in_use {
                     true => (Severity::Broken, "their VMs can't reach each other"),
                     false => (Severity::Degraded, "the network can't become a mesh"),
                 };
                 let text = format!("network {name}: {one} and {other} have no direct path, so {effect}");
+                let name = self.checked.name(network);
                 let remedy = format!(
                     "check routes and firewalls between the two hosts, or run `asterctl network update {name} \
                     --shape stars`"
@@ -117,7 +121,7 @@ impl Inspector<'_> {
     }
 
     fn report_coming_up(&mut self, network: &PrivateNetwork, host: HostId, peer: HostId) {
-        let (name, one, other) = (&network.name, self.label(host), self.label(peer));
+        let (name, one, other) = (self.checked.label(network), self.label(host), self.label(peer));
         let text = format!("network {name}: the tunnel between {one} and {other} is coming up");
         let place = Place { peer: Some(peer), ..Place::network(network.id).at(host) };
         self.report(Severity::ComingUp, Kind::ComingUp, place, text);

@@ -4,11 +4,11 @@
 //! It considers all evidence together. A host that does not answer is broken only if no peer's BFD reports it
 //! as up. Rows that differ are drift only if no change is in progress. A new tunnel is coming up, not down.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
-    Encapsulation, Host, HostId, Mode, NetworkId, NetworkState, OvsVersion, PoolId, PrivateNetwork,
-    Resilience, Shape, Uplinks,
+    Encapsulation, Host, HostId, Mode, NetworkId, NetworkState, OvsVersion, PrivateNetwork, Qinq, Resilience,
+    Shape, Uplinks,
 };
 
 use crate::{
@@ -16,7 +16,12 @@ use crate::{
     diff::diff_within, judge, links::Fabric, scope::Scope, timing,
 };
 
+use checked::Checked;
 pub use pending::pending;
+use problem::Place;
+pub use problem::{Kind, Problem, Severity, Verification};
+pub use shared::{guest_tags_note, is_detached};
+pub use slowed::slowed_failover;
 
 /// The leader's view, and its time.
 #[derive(Clone, Copy)]
@@ -28,117 +33,6 @@ pub struct View<'a> {
     pub lanes: &'a [LaneStatus],
     /// From the last plan.
     pub findings: &'a [Finding],
-}
-
-/// The findings, worst first.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Verification {
-    pub problems: Vec<Problem>,
-    pub networks: usize,
-    /// The number of hosts in the checked networks.
-    pub hosts: usize,
-    /// The number of pairs of hosts with a tunnel in a network.
-    pub links: usize,
-}
-
-impl Verification {
-    pub fn count(&self, severity: Severity) -> usize {
-        self.problems.iter().filter(|problem| problem.severity == severity).count()
-    }
-
-    /// Whether there is nothing worse than a note.
-    pub fn is_well(&self) -> bool {
-        self.problems.iter().all(|problem| problem.severity == Severity::Note)
-    }
-}
-
-/// One finding.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Problem {
-    pub severity: Severity,
-    /// `None` if it concerns the whole host.
-    pub network: Option<NetworkId>,
-    /// `None` if it concerns a whole pool or network.
-    pub host: Option<HostId>,
-    /// The other end of a link.
-    pub peer: Option<HostId>,
-    pub kind: Kind,
-    /// `None` unless it concerns a whole pool.
-    pub pool: Option<PoolId>,
-    /// One sentence for the operator.
-    pub text: String,
-    /// What to do, if the kind alone does not say it; else empty.
-    pub remedy: String,
-    /// The VM ports on `host` that it is limited to; empty if it concerns all.
-    pub ports: Vec<String>,
-    /// The unreachable pool, or the two pools of a link, that this problem is about or follows from.
-    pub pools: Vec<PoolId>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Severity {
-    /// Frames are lost, or it is unknown whether they arrive.
-    Broken,
-    /// Frames arrive, but the next failure costs more than it should.
-    Degraded,
-    /// Frames may not arrive yet. Soon this is resolved, or becomes degraded or broken.
-    ComingUp,
-    /// For information; no problem.
-    Note,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Kind {
-    /// The host's OVSDB does not answer.
-    Unreachable,
-    /// The host was judged dead, though its session has not ended yet.
-    Dead,
-    /// The leader must not change the host, or a foreign row has a name that is needed.
-    Blocked,
-    /// Rows of ours differ, and no change is in progress.
-    Drift,
-    /// Rows of ours differ, and are being changed or wait for another host.
-    Changing,
-    /// BFD is not up at this end, though both ends answer.
-    LinkDown,
-    /// BFD has never been up on a link that was created less than [`HealthTimeouts::come_up`] ago.
-    ComingUp,
-    /// The host has no working path to the root.
-    CutOff,
-    /// A pool of the network has no star-center.
-    NoCenter,
-    /// A pool with several hosts has no standby although the network has dual resilience.
-    NoStandby,
-    /// The host has no bonds although the network has dual resilience.
-    OneUplink,
-    /// The network is encrypted, and the host can't join it.
-    NotEncrypting,
-    /// The switch could not create an interface of ours, or does not respond.
-    InterfaceError,
-    /// Tunnels are up, but frames of VMs are lost.
-    FramesLost,
-    /// No NIC that the host's switch shows has the MTU of a transport.
-    SmallMtu,
-    /// The host has no address on the network's transport.
-    LeftOut,
-    /// A planned move is in progress and waits.
-    Moving,
-    /// The host does not send through its first uplink. Without a remedy, the leader steers it back.
-    Detour,
-    /// The host's Open vSwitch is older than the supported versions.
-    OldSwitch,
-    /// The leader has slowed down the host's BFD.
-    SlowedBfd,
-    /// Several ports have one MAC address; see [`crate::vms::DuplicateMac`].
-    DuplicateMac,
-    /// The network's gateway is down, has no standby, or has a larger MTU.
-    Gateway,
-    /// No host of a pool answers.
-    PoolUnreachable,
-    /// Two pools work, and all tunnels between them are down.
-    PoolsApart,
-    /// The leader has raised the BFD multiplier between two pools.
-    LossyLink,
 }
 
 /// Checks one network, or all.
@@ -153,26 +47,29 @@ pub fn verify(state: &NetworkState, view: View<'_>, only: Option<NetworkId>) -> 
 fn verify_within(state: &NetworkState, view: View<'_>, scope: &Scope) -> Verification {
     let targets = Targets::of(state);
     let verdicts = judge(state, view.evidence, view.timeouts, view.now);
-    let networks: Vec<&PrivateNetwork> =
-        state.networks().values().filter(|network| scope.contains(network.id)).collect();
+    let checked = Checked::of(state, scope);
+    let owners = &checked.owners;
     let mut inspector = Inspector {
         state,
         view,
         verdicts: &verdicts,
         targets: &targets,
-        scope,
+        scope: &checked.scope,
+        checked: &checked,
         found: Verification::default(),
     };
-    inspector.found.networks = networks.len();
-    let members = |host: &&Host| networks.iter().any(|network| network.spans(host));
+    inspector.found.networks = checked.networks.len();
+    let members = |host: &&Host| owners.iter().any(|network| network.spans(host));
     for host in state.hosts().values().filter(|host| host.is_participant()).filter(members) {
         inspector.found.hosts += 1;
-        inspector.inspect_host(host, &networks);
+        inspector.inspect_host(host);
     }
-    for network in &networks {
+    for network in owners {
         inspector.inspect_network(network);
     }
-    inspector.inspect_pools(&networks);
+    inspector.inspect_guest_tags();
+    inspector.inspect_pools(owners);
+    inspector.found.problems.iter_mut().for_each(|problem| checked.resolve(problem));
     inspector.found.problems.sort();
     inspector.found
 }
@@ -183,6 +80,7 @@ struct Inspector<'a> {
     view: View<'a>,
     targets: &'a Targets<'a>,
     scope: &'a Scope,
+    checked: &'a Checked<'a>,
     found: Verification,
 }
 
@@ -195,6 +93,17 @@ impl Inspector<'_> {
         self.found.problems.push(place.problem(severity, kind, text, remedy));
     }
 
+    /// Reports one problem for all of these networks, if there are any.
+    fn report_for(&mut self, networks: &[NetworkId], problem: Problem) {
+        if let [first, others @ ..] = networks {
+            self.found.problems.push(Problem {
+                network: Some(*first),
+                shared_with: others.into(),
+                ..problem
+            });
+        }
+    }
+
     fn label(&self, host: HostId) -> String {
         self.state.host_label(host)
     }
@@ -204,7 +113,7 @@ impl Inspector<'_> {
         self.view.lanes.get(at)
     }
 
-    fn inspect_host(&mut self, host: &Host, networks: &[&PrivateNetwork]) {
+    fn inspect_host(&mut self, host: &Host) {
         let (id, label) = (host.id, self.label(host.id));
         if self.lane(id).is_none_or(LaneStatus::is_untried) && !self.view.evidence.answers(id) {
             let text = format!("{label}: the leader is still connecting to it");
@@ -230,9 +139,10 @@ impl Inspector<'_> {
         self.inspect_version(id, &label);
         self.inspect_bfd(host, &label);
         self.inspect_traffic(id, &label);
-        self.inspect_nics(host, &label, networks);
+        self.inspect_nics(host, &label);
         self.inspect_obstacles(id, &label);
-        self.inspect_rows(id, &label, networks);
+        self.inspect_members(host, &label);
+        self.inspect_rows(id, &label);
     }
 
     /// The database also answers when the switch has stopped.
@@ -268,27 +178,37 @@ impl Inspector<'_> {
         if let Some(why) = &seen.blocked {
             self.report(Severity::Degraded, Kind::Blocked, Place::host(id), format!("{label}: {why}"));
         }
+        // A late pool or an old switch blocks many members of a trunk, and is one problem.
+        let is_old = self.view.evidence.pictures.get(&id).is_some_and(|it| it.qinq == Qinq::Missing);
+        let mut groups: BTreeMap<_, (&str, Vec<NetworkId>)> = BTreeMap::new();
         for (network, why) in
             seen.blocked_networks.iter().filter(|(network, _)| self.scope.contains(**network))
         {
-            let (place, text) = (Place::host(id).in_network(*network), format!("{label}: {why}"));
-            match self.pool_delay(id, *network) {
-                None => self.report(Severity::Broken, Kind::Blocked, place, text),
-                Some(severity) => {
-                    let pool = self.state.hosts().get(&id).map(|host| self.state.pool_label(host.pool));
-                    let remedy = format!(
-                        "see `asterctl pool show {}` for the progress of its pool, and for obstacles",
-                        pool.unwrap_or_default()
-                    );
-                    self.report_with(severity, Kind::Blocked, place, text, remedy);
-                }
+            let delay = self.pool_delay(id, *network);
+            let key =
+                (self.state.owner_id(*network), delay, (delay.is_none() && !is_old).then_some(*network));
+            groups.entry(key).or_insert((why, Vec::new())).1.push(*network);
+        }
+        for ((_, delay, _), (why, networks)) in groups {
+            let pool = self.state.pool_of(id).filter(|_| delay.is_some()).map(|it| self.state.pool_label(it));
+            let remedy = pool.map(|pool| {
+                format!("see `asterctl pool show {pool}` for the progress of its pool, and for obstacles")
+            });
+            let mut text = format!("{label}: {why}");
+            if networks.len() > 1 {
+                text += &format!("; this affects {}", self.checked.label_of(&networks));
             }
+            let severity = delay.unwrap_or(Severity::Broken);
+            self.report_for(
+                &networks,
+                Place::host(id).problem(severity, Kind::Blocked, text, remedy.unwrap_or_default()),
+            );
         }
     }
 
-    fn inspect_rows(&mut self, id: HostId, label: &str, networks: &[&PrivateNetwork]) {
+    fn inspect_rows(&mut self, id: HostId, label: &str) {
         let Some(picture) = self.view.evidence.pictures.get(&id).cloned() else { return };
-        let mut target = self.targets.part(id, networks.iter().copied());
+        let mut target = self.targets.part(id, self.checked.with_bridges());
         if *self.scope == Scope::All {
             target.bridges.extend(self.targets.carriers(id));
         }
@@ -336,17 +256,18 @@ impl Inspector<'_> {
         Some(if since + timing::POOL_WORK > self.view.now { Severity::ComingUp } else { Severity::Broken })
     }
 
+    /// Checks the tunnels of a trunk, or of a network that has its own.
     fn inspect_network(&mut self, network: &PrivateNetwork) {
         let topology = self.state.topologies().get(&network.id);
         let has_stars = topology.map_or(network.shape != Shape::Mesh, |topology| !topology.is_mesh());
         if has_stars {
             self.inspect_stars(network);
         } else if topology.is_none() {
-            let text = format!("network {}: its tunnels are not planned yet", network.name);
+            let text = format!("network {}: its tunnels are not planned yet", self.checked.label(network));
             self.report(Severity::ComingUp, Kind::ComingUp, Place::network(network.id), text);
         }
         self.inspect_left_out(network);
-        let (name, place) = (&network.name, Place::network(network.id));
+        let (name, place) = (self.checked.label(network), Place::network(network.id));
         let targets = self.targets;
         let mut transports = targets.members().of_network(network).filter_map(|it| network.transport_of(it));
         let is_gre = network.is_encrypted && network.encapsulation == Encapsulation::Gre;
@@ -382,56 +303,13 @@ impl Inspector<'_> {
     }
 }
 
-/// The subject of a finding.
-#[derive(Clone, Copy, Default)]
-struct Place {
-    network: Option<NetworkId>,
-    pool: Option<PoolId>,
-    host: Option<HostId>,
-    peer: Option<HostId>,
-}
-
-impl Place {
-    fn problem(self, severity: Severity, kind: Kind, text: String, remedy: String) -> Problem {
-        let Self { network, pool, host, peer } = self;
-        Problem {
-            severity,
-            network,
-            host,
-            peer,
-            kind,
-            pool,
-            text,
-            remedy,
-            ports: Vec::new(),
-            pools: Vec::new(),
-        }
-    }
-
-    fn host(host: HostId) -> Self {
-        Self { network: None, pool: None, host: Some(host), peer: None }
-    }
-
-    fn network(network: NetworkId) -> Self {
-        Self { network: Some(network), pool: None, host: None, peer: None }
-    }
-
-    fn in_network(self, network: NetworkId) -> Self {
-        Self { network: Some(network), ..self }
-    }
-
-    fn in_pool(self, pool: PoolId) -> Self {
-        Self { pool: Some(pool), ..self }
-    }
-
-    fn at(self, host: HostId) -> Self {
-        Self { host: Some(host), ..self }
-    }
-}
-
+mod checked;
 mod gateway;
 mod links;
 mod pending;
 mod pools;
+mod problem;
+mod shared;
+mod slowed;
 mod stars;
 mod traffic;

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use asterism_model::{HostId, NetworkId, NetworkState};
 
-use super::{Kind, Problem, Severity, View, verify_within};
-use crate::{Finding, scope::Scope};
+use super::{Kind, Place, Problem, Severity, View, verify_within};
+use crate::{Finding, Picture, scope::Scope};
 
 /// The problems that block traffic in these networks and hosts. Hosts that don't
 /// answer are left out, since their state is unknown. A conversion of such a network counts until it ends,
@@ -16,6 +16,11 @@ pub fn pending(
     networks: &BTreeSet<NetworkId>,
     hosts: &BTreeSet<HostId>,
 ) -> Vec<Problem> {
+    // A trunk stands for its members.
+    let members =
+        state.networks().values().filter(|it| it.trunk.is_some_and(|trunk| networks.contains(&trunk)));
+    let networks = BTreeSet::from_iter(members.map(|it| it.id).chain(networks.iter().copied()));
+    let is_wanted = |problem: &Problem| problem.networks().any(|network| networks.contains(&network));
     let spans_any = |network: &NetworkId, of: &BTreeSet<HostId>| {
         let network = state.networks().get(network);
         network.is_some_and(|network| {
@@ -29,7 +34,7 @@ pub fn pending(
     }
     let is_about = |problem: &Problem| match (problem.network, problem.host) {
         (_, Some(host)) if hosts.contains(&host) => true,
-        (Some(network), _) => networks.contains(&network),
+        (Some(_), _) => is_wanted(problem),
         (None, Some(host)) => networks.iter().any(|network| spans_any(network, &BTreeSet::from([host]))),
         // A cause counts through its effects.
         (None, None) => false,
@@ -42,15 +47,31 @@ pub fn pending(
             && pools.all(|pool| state.hosts_of(*pool).any(|host| answers(host.id)))
     };
     let is_converting = |network: NetworkId| {
-        let mut findings = view.findings.iter().filter(|finding| finding.network() == network);
-        networks.contains(&network) && findings.any(Finding::delays_conversion)
+        let mut findings =
+            view.findings.iter().filter(|finding| finding.network() == state.owner_id(network));
+        findings.any(Finding::delays_conversion)
     };
     let mut found = verify_within(state, view, &scope).problems;
     found.retain(|problem| match problem.severity {
         Severity::Broken | Severity::ComingUp => is_about(problem) && is_seen(problem),
-        Severity::Note if problem.kind == Kind::Moving => problem.network.is_some_and(is_converting),
+        Severity::Note if problem.kind == Kind::Moving => {
+            is_wanted(problem) && problem.network.is_some_and(is_converting)
+        }
         Severity::Note if problem.kind == Kind::Detour => problem.remedy.is_empty(),
         Severity::Degraded | Severity::Note => false,
     });
+    found.extend(unapplied(state, view, &networks));
     found
+}
+
+/// BFD proves that a switch runs a network's own tunnels. For the link of a member, only the switch's
+/// acknowledgement does.
+fn unapplied(state: &NetworkState, view: View<'_>, networks: &BTreeSet<NetworkId>) -> Vec<Problem> {
+    let is_linked = |picture: &Picture| networks.iter().any(|it| picture.trunk_links.contains_key(it));
+    let late = view.evidence.pictures.iter().filter(|(_, picture)| picture.lags && is_linked(picture));
+    let problem = |host: HostId| {
+        let text = format!("{}: its switch has not applied the change yet", state.host_label(host));
+        Place::host(host).problem(Severity::ComingUp, Kind::ComingUp, text, String::new())
+    };
+    late.map(|(host, _)| problem(*host)).collect()
 }

@@ -10,7 +10,7 @@ use crate::{
 
 impl Inspector<'_> {
     pub(super) fn inspect_stars(&mut self, network: &PrivateNetwork) {
-        let name = &network.name;
+        let name = self.checked.label(network);
         let topology = self.state.topologies().get(&network.id);
         for pool in network.pools.keys() {
             let (label, hosts) =
@@ -52,8 +52,10 @@ impl Inspector<'_> {
         for host in targets.members().of_network(network).filter(|_| fabric.is_calm()) {
             let Some(Detour { over, first, way_back }) = detour(fabric, &view, host) else { continue };
             let [label, over, first] = [host.id, over, first].map(|host| self.label(host));
-            let text =
-                format!("network {}: {label} takes a detour through {over} instead of {first}", network.name);
+            let text = format!(
+                "network {}: {label} takes a detour through {over} instead of {first}",
+                self.checked.label(network)
+            );
             let remedy = match way_back {
                 WayBack::To(_) => String::new(),
                 WayBack::Silent(silent) => format!("it returns when {} answers", self.label(silent)),
@@ -74,7 +76,11 @@ impl Inspector<'_> {
         for host in self.state.hosts().values() {
             let Some(why) = network.left_out(host) else { continue };
             let place = Place::network(network.id).at(host.id);
-            let text = format!("network {}: {} is left out: {why}", network.name, self.label(host.id));
+            let text = format!(
+                "network {}: {} is left out: {why}",
+                self.checked.label(network),
+                self.label(host.id)
+            );
             match why {
                 LeftOut::NotEncrypting(_) => {
                     self.report(Severity::Degraded, Kind::NotEncrypting, place, text);

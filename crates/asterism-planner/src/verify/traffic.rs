@@ -2,6 +2,7 @@
 
 use asterism_model::{
     ForeignTunnel, Host, HostId, ObservedBridge, ObservedHost, ObservedInterface, PrivateNetwork,
+    trunk::is_trunk,
 };
 
 use super::{Inspector, Kind, Place, Problem, Severity};
@@ -16,7 +17,9 @@ impl Inspector<'_> {
         for bridge in picture.bridges.values() {
             let network = bridge.network.filter(|network| self.scope.contains(*network));
             if let Some(network) = network {
-                self.inspect_bridge(label, bridge, Place::host(host).in_network(network));
+                let place = Place::host(host).in_network(network);
+                self.inspect_bridge(label, bridge, place);
+                self.inspect_shared_bridge(label, &picture, bridge, place);
             }
             for port in bridge.ports.values() {
                 let Some(network) = port.network.filter(|network| self.scope.contains(*network)) else {
@@ -64,7 +67,13 @@ impl Inspector<'_> {
     /// Settings of VMs' ports may be intended, so they are only notes.
     fn inspect_ports(&mut self, label: &str, bridge: &ObservedBridge, place: Place) {
         let settings = &bridge.settings;
-        let is_tunnel = |name: &&str| bridge.ports.values().any(|port| port.name == *name);
+        let picture = place.host.and_then(|host| self.view.evidence.pictures.get(&host));
+        let link = picture.zip(bridge.network).and_then(|(picture, id)| picture.trunk_links.get(&id));
+        let is_tunnel = |name: &&str| {
+            bridge.network.is_some_and(is_trunk)
+                || bridge.ports.values().any(|port| port.name == *name)
+                || link.is_some_and(|link| link.ends.iter().any(|end| end.name == *name))
+        };
         let (tunnels, mirrored): (Vec<&str>, Vec<&str>) =
             settings.mirror_outputs.iter().map(String::as_str).partition(is_tunnel);
         let mut report = |severity, ports: Vec<&str>, is_limited: bool, text: &str, cleared: &str| {
@@ -92,10 +101,10 @@ impl Inspector<'_> {
     }
 
     /// Only a note, since a transport may use a NIC that the switch does not show.
-    pub(super) fn inspect_nics(&mut self, host: &Host, label: &str, networks: &[&PrivateNetwork]) {
+    pub(super) fn inspect_nics(&mut self, host: &Host, label: &str) {
         let picture = self.view.evidence.pictures.get(&host.id);
         let Some((mtu, bridge)) = picture.and_then(|picture| picture.largest_mtu.as_ref()) else { return };
-        let transports = networks.iter().filter_map(|network| network.transport_of(host));
+        let transports = self.checked.owners.iter().filter_map(|network| network.transport_of(host));
         if let Some(declared) = transports.map(|transport| transport.mtu).max().filter(|it| it > mtu) {
             let text = format!(
                 "{label}: its transport is declared with MTU {declared}, but its bridges with NICs carry at most \
@@ -182,7 +191,8 @@ impl Inspector<'_> {
     /// A VM with a larger MTU than the network's sends packets that tunnels drop silently.
     fn inspect_mtus(&mut self, host: HostId, label: &str, network: &PrivateNetwork, bridge: &ObservedBridge) {
         // Between VMs of one host any size passes.
-        if bridge.ports.is_empty() {
+        let is_alone = || self.targets.members().of_network(network).nth(1).is_none();
+        if bridge.ports.is_empty() && (network.trunk.is_none() || is_alone()) {
             return;
         }
         let known = bridge.guests.iter().filter_map(|(name, guest)| Some((guest.mtu?, name.as_str())));
@@ -208,7 +218,7 @@ impl Inspector<'_> {
 }
 
 /// `ports v1, v2 on p1/a`
-fn named(ports: &[&str], label: &str) -> String {
+pub(super) fn named(ports: &[&str], label: &str) -> String {
     let names = ports[..ports.len().min(NAMED)].join(", ");
     match ports.len().saturating_sub(NAMED) {
         0 if ports.len() == 1 => format!("port {names} on {label}"),

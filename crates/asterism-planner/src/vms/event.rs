@@ -49,6 +49,8 @@ impl DuplicateMac {
             remedy: "give one VM another MAC address, or remove the port that a migration left behind".into(),
             ports: vec![own.1.clone()],
             pools: Vec::new(),
+            shared_with: [].into(),
+            is_local: false,
         })
     }
 }

@@ -17,7 +17,10 @@
 mod reach;
 mod trial;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use asterism_model::{HostId, NetworkId, NetworkState, PoolId, PrivateNetwork, Resilience, Uplinks};
 
@@ -60,7 +63,7 @@ pub struct Delays {
 /// The prediction.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Forecast {
-    /// Networks in which something changes, ordered by id.
+    /// Networks in which something changes, ordered by id. Those that share tunnels have equal forecasts.
     pub networks: Vec<NetworkForecast>,
     /// The number of networks without a change.
     pub untouched: usize,
@@ -130,8 +133,8 @@ pub fn whatif(state: &NetworkState, evidence: Option<&Evidence>, delays: &Delays
     let trial = Trial::run(state, evidence, delays, kill, &before);
     let (members, targets) = (Participants::of(state), Targets::of(state));
     let members_after = Participants::of(&trial.state);
-    let mut forecast = Forecast::default();
-    for network in state.networks().values() {
+    let mut by_owner = BTreeMap::new();
+    for network in state.tunnel_owners() {
         let failure = NetworkFailure {
             members: &members,
             targets: &targets,
@@ -147,12 +150,14 @@ pub fn whatif(state: &NetworkState, evidence: Option<&Evidence>, delays: &Delays
             && found.cut.is_none()
             && found.gateway.is_none());
         if is_touched {
-            forecast.networks.push(found);
-        } else {
-            forecast.untouched += 1;
+            by_owner.insert(network.id, found);
         }
     }
-    forecast
+    let of = |id: &NetworkId| {
+        Some(NetworkForecast { network: *id, ..by_owner.get(&state.owner_id(*id))?.clone() })
+    };
+    let networks = Vec::from_iter(state.networks().keys().filter_map(of));
+    Forecast { untouched: state.networks().len() - networks.len(), networks }
 }
 
 struct NetworkFailure<'a> {

@@ -117,7 +117,7 @@ fn peers(state: &NetworkState) -> Peers {
     let members = Participants::of(state);
     let budget = Budget::of(&members);
     let mut peers = Peers::new();
-    for network in state.networks().values() {
+    for network in state.tunnel_owners() {
         let Some(fabric) = Fabric::of(&members, network) else { continue };
         let links = fabric.links();
         let uplinks = links.iter().flat_map(|(host, uplinks)| uplinks.iter().map(|uplink| [*host, *uplink]));

@@ -129,7 +129,7 @@ fn a_host_without_an_address_on_the_transport_is_left_out() {
 }
 
 /// The problems that a change at this revision waits for.
-fn waits(world: &World, revision: u64) -> Vec<String> {
+pub(super) fn waits(world: &World, revision: u64) -> Vec<String> {
     let reconciler = &world.leader().reconciler;
     let (evidence, lanes, timeouts) = (reconciler.evidence(), reconciler.lanes(), HealthTimeouts::default());
     let view =

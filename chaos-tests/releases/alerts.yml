@@ -42,3 +42,31 @@ tests:
         exp_samples:
           - { labels: '{alertname="AsterismFenced"}', value: 1 }
           - { labels: '{alertname="AsterismTunnelOrphaned"}', value: 1 }
+  - name: networks that share tunnels have one alert, which names them
+    interval: 1m
+    input_series:
+      - { series: 'asterism_network_links{job="asterism",network="blue"}', values: 3x5 }
+      - { series: 'asterism_network_links_up{job="asterism",network="blue"}', values: 2x5 }
+      - { series: 'asterism_network_links{job="asterism",network="green"}', values: 3x5 }
+      - { series: 'asterism_network_links_up{job="asterism",network="green"}', values: 2x5 }
+      - { series: 'asterism_network_links{job="asterism",network="red"}', values: 3x5 }
+      - { series: 'asterism_network_links_up{job="asterism",network="red"}', values: 2x5 }
+      - { series: 'asterism_network_shares_tunnels{job="asterism",network="green",oldest="blue"}', values: 1x5 }
+      - { series: 'asterism_network_shares_tunnels{job="asterism",network="red",oldest="blue"}', values: 1x5 }
+    alert_rule_test:
+      - alertname: AsterismNetworkDegraded
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: { job: asterism, network: blue, severity: warning }
+            exp_annotations:
+              summary: Network blue has 1 links that are not up at both ends
+              networks: blue, green, red
+              action: "`asterctl verify blue`"
+  - name: a foreign port alerts at once, and detached networks get time
+    interval: 1m
+    input_series:
+      - { series: 'asterism_host_exposing_ports{job="asterism",host="p/a"}', values: 1 1 0 0 }
+      - { series: 'asterism_host_networks_detached{job="asterism",host="p/a"}', values: 100x3 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m, exp_samples: [{ labels: '{alertname="AsterismNetworksExposed"}', value: 1 }] }
+      - { expr: *firing, eval_time: 3m, exp_samples: [{ labels: '{alertname="AsterismNetworksDetached"}', value: 1 }] }

@@ -128,6 +128,19 @@ groups:
         annotations:
           summary: "{{ $labels.host }} has {{ $value }} tunnels whose BFD is down"
           action: "`asterctl verify`"
+      - alert: AsterismNetworksDetached
+        expr: asterism_host_networks_detached > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} networks do not reach their shared tunnels on {{ $labels.host }}"
+          action: "`asterctl verify` names them; OPERATIONS: Networks with shared tunnels"
+      - alert: AsterismNetworksExposed
+        expr: asterism_host_exposing_ports > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "A foreign port on {{ $labels.host }} can reach all networks in shared tunnels"
+          action: "`asterctl verify` names them; OPERATIONS: Networks with shared tunnels"
       - alert: AsterismPoolUnreachable
         expr: asterism_pool_session_up == 0
         for: 5m
@@ -158,11 +171,18 @@ groups:
           summary: "A pool of a dual network has no standby: a failure of its center interrupts traffic for seconds"
           action: "`asterctl plan`"
       - alert: AsterismNoDirectPath
-        expr: asterism_network_pairs_disconnected > 0
+        expr: >-
+          asterism_network_pairs_disconnected > 0
+          unless on (job, network) asterism_network_shares_tunnels
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "Mesh {{ $labels.network }} has {{ $value }} pairs of hosts whose VMs can't reach each other"
+          # Networks that share tunnels have one alert, under the name of the oldest.
+          networks: &networks >-
+            {{ $labels.network }}
+            {{- range printf "asterism_network_shares_tunnels{job=%q,oldest=%q}" $labels.job $labels.network
+            | query | sortByLabel "network" }}, {{ .Labels.network }}{{ end }}
           action: "`asterctl verify {{ $labels.network }}`"
       - alert: AsterismGatewayDown
         expr: sum by (network) (asterism_network_gateway_hosts{state=~"active|unknown"}) == 0
@@ -179,18 +199,24 @@ groups:
           summary: "The root or the standby of network {{ $labels.network }} lacks its VLAN"
           action: "`asterctl verify {{ $labels.network }}`"
       - alert: AsterismConversionStuck
-        expr: asterism_network_converting == 1
+        expr: >-
+          asterism_network_converting == 1
+          unless on (job, network) asterism_network_shares_tunnels
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "Network {{ $labels.network }} has been changing its shape for ten minutes"
+          networks: *networks
           action: "`asterctl network show {{ $labels.network }}`"
       - alert: AsterismNetworkDegraded
-        expr: asterism_network_links - asterism_network_links_up > 0 unless asterism_network_pairs_disconnected > 0
+        expr: >-
+          asterism_network_links - asterism_network_links_up > 0 unless asterism_network_pairs_disconnected > 0
+          unless on (job, network) asterism_network_shares_tunnels
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: "Network {{ $labels.network }} has {{ $value }} links that are not up at both ends"
+          networks: *networks
           action: "`asterctl verify {{ $labels.network }}`"
       - alert: AsterismChangesStuck
         expr: increase(asterism_receipts_overdue_total[1h]) > 0

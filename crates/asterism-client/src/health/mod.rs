@@ -86,6 +86,9 @@ pub struct Symptom {
     pub what: String,
     /// What to do; empty if no action is needed.
     pub remedy: String,
+    /// The names of the networks, if it is about several that share tunnels.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub networks: Vec<String>,
 }
 
 /// Scripts select a controller's problems by `replica N`.
@@ -98,7 +101,14 @@ fn released_spelling<S: serde::Serializer>(about: &str, serializer: S) -> Result
 
 impl Symptom {
     fn new(check: Check, severity: Severity, about: impl Into<String>, what: impl Into<String>) -> Self {
-        Self { severity, check, about: about.into(), what: what.into(), remedy: String::new() }
+        Self {
+            severity,
+            check,
+            about: about.into(),
+            what: what.into(),
+            remedy: String::new(),
+            networks: Vec::new(),
+        }
     }
 
     fn remedy(self, remedy: impl Into<String>) -> Self {

@@ -3,12 +3,15 @@
 use std::collections::BTreeSet;
 
 use asterism_api::v1::{self, problem::Kind};
+use asterism_model::trunk::and_others;
 
 use super::{Check, Facts, Severity, Symptom};
 use crate::view::pool::PoolStatusView;
 
 const CONNECTING: &str = "the leader is still connecting to it";
 const SOON: &str = "check again in a moment";
+const SHARE: &str =
+    "run `asterctl network update NETWORK --tunnels shared` for each; it costs 4 bytes of MTU";
 
 pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
     let seen = match &facts.seen {
@@ -17,7 +20,16 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
     };
     let problems = &seen.verification.problems;
     let is_effect = |problem: &v1::Problem| problem.host.is_some() && !problem.pools.is_empty();
-    let mut found: Vec<Symptom> = problems.iter().filter(|it| !is_effect(it)).map(problem).collect();
+    // Few VMs tag their frames, so this is no symptom unless a port has a tag.
+    let is_default = |problem: &v1::Problem| problem.kind() == Kind::GuestTags && problem.ports.is_empty();
+    let mut found: Vec<Symptom> =
+        problems.iter().filter(|it| !is_effect(it) && !is_default(it)).map(problem).collect();
+    found.extend(
+        seen.verification
+            .slowed_failover
+            .iter()
+            .map(|what| Symptom::new(Check::Networks, Severity::Note, "networks", what).remedy(SHARE)),
+    );
     if problems.iter().any(is_untried) {
         let what = "unknown until the leader has tried to reach each host";
         found.push(Symptom::new(Check::Networks, Severity::Unknown, "networks", what).remedy(SOON));
@@ -73,6 +85,7 @@ fn problem(problem: &v1::Problem) -> Symptom {
         | Kind::SmallMtu
         | Kind::LeftOut
         | Kind::PoolUnreachable
+        | Kind::GuestTags
         | Kind::OneUplink => Check::Hosts,
         Kind::LinkDown
         | Kind::ComingUp
@@ -85,10 +98,12 @@ fn problem(problem: &v1::Problem) -> Symptom {
         | Kind::Gateway
         | Kind::PoolsApart
         | Kind::LossyLink
+        | Kind::Exposed
         | Kind::Unspecified => Check::Networks,
     };
     let host = problem.host.as_ref().map(|host| format!("host {host}"));
-    let network = problem.network.as_ref().map(|network| format!("network {network}"));
+    let network =
+        problem.network.as_ref().map(|it| format!("network {}", and_others(it, problem.shared_with.len())));
     let about = if check == Check::Hosts { host.or(network) } else { network.or(host) };
     let about = about.unwrap_or_else(|| match problem.pools.as_slice() {
         [] => String::new(),
@@ -96,7 +111,9 @@ fn problem(problem: &v1::Problem) -> Symptom {
         pools => format!("pools {}", pools.join(" and ")),
     });
     let what = without_name(&problem.text, &about).to_owned();
-    Symptom::new(check, severity, about, what).remedy(remedy(problem))
+    let first = problem.network.iter().filter(|_| !problem.shared_with.is_empty());
+    let networks = first.chain(&problem.shared_with).cloned().collect();
+    Symptom { networks, ..Symptom::new(check, severity, about, what).remedy(remedy(problem)) }
 }
 
 /// Removes the object's name from the start of a message, since the name is printed separately.
@@ -144,9 +161,13 @@ pub(crate) fn remedy(problem: &v1::Problem) -> String {
         Kind::NotEncrypting => "OPERATIONS: Encrypted networks".to_owned(),
         Kind::ComingUp | Kind::Changing | Kind::Moving => SOON.to_owned(),
         Kind::Detour => "the leader steers it back within about a minute".to_owned(),
-        Kind::FramesLost | Kind::SmallMtu | Kind::LeftOut | Kind::DuplicateMac | Kind::Unspecified => {
-            String::new()
-        }
+        Kind::FramesLost
+        | Kind::SmallMtu
+        | Kind::LeftOut
+        | Kind::DuplicateMac
+        | Kind::Exposed
+        | Kind::GuestTags
+        | Kind::Unspecified => String::new(),
     }
 }
 

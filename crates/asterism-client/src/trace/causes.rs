@@ -72,6 +72,14 @@ fn on_path(problem: &Problem, path: &Path<'_>, ends: Ends<'_>) -> Option<Problem
         let blocks = uses_tunnels && (problem.host.is_none() || here.next().is_some());
         return blocks.then(|| Problem { severity: Severity::Broken.into(), ..problem.clone() });
     }
+    let is_elsewhere = problem.is_local && here.clone().next().is_none();
+    if is_elsewhere || problem.kind() == Kind::Exposed || (problem.kind() == Kind::GuestTags && !uses_tunnels)
+    {
+        return None;
+    }
+    if problem.is_local && matches!(problem.kind(), Kind::CutOff | Kind::ComingUp) {
+        return uses_tunnels.then(|| problem.clone());
+    }
     if problem.ports.is_empty() {
         return path.has(problem).then(|| problem.clone());
     }
@@ -215,6 +223,18 @@ mod tests {
         assert_eq!(texts(&port("p1/c", "db"), &port("p1/b", "big"), &found), ["MTU"]);
         assert!(texts(&port("p1/c", "big"), &port("p1/b", "web"), &found).is_empty());
         assert!(texts(&port("p1/b", "big"), &port("p1/b", "web"), &found).is_empty());
+    }
+
+    #[test]
+    fn a_bridge_beside_shared_tunnels_affects_only_the_vms_of_its_host() {
+        for (kind, between_neighbours) in [(Kind::CutOff, 0), (Kind::FramesLost, 1)] {
+            let problem =
+                Problem { is_local: true, ..broken(kind, Some(&"p1/a".into()), "bridge".into(), "") };
+            let found = v1::Verification { problems: vec![problem], ..Default::default() };
+            assert_eq!(texts(&port("p1/b", "web"), &port("p1/a", "db"), &found), ["bridge"]);
+            assert!(texts(&port("p1/b", "web"), &port("p1/c", "db"), &found).is_empty(), "p1/a forwards");
+            assert_eq!(texts(&port("p1/a", "web"), &port("p1/a", "db"), &found).len(), between_neighbours);
+        }
     }
 
     #[test]

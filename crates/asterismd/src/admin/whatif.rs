@@ -130,9 +130,11 @@ impl Forecaster {
 }
 
 fn to_proto(state: &NetworkState, forecast: &NetworkForecast) -> v1::NetworkForecast {
-    let name = state.networks().get(&forecast.network).map(|network| network.name.to_string());
+    let network = state.network_label(forecast.network);
+    let owner = state.tunnel_owner(forecast.network).map(|owner| owner.name.to_string());
     v1::NetworkForecast {
-        network: name.unwrap_or_else(|| forecast.network.to_string()),
+        same_as: owner.filter(|owner| *owner != network),
+        network,
         successions: forecast.successions.iter().map(|passing| succession(state, passing)).collect(),
         interruptions: forecast.interruptions.iter().map(|lost| interruption(state, lost)).collect(),
         cut: forecast.cut.as_ref().map(|pairs| lasting(state, pairs)),

@@ -55,6 +55,7 @@ pub fn links_among<'a>(
     leading: Option<&'a LeadingView>,
     network: &PrivateNetwork,
 ) -> Vec<Link<'a>> {
+    let network = members.state().tunnel_owner(network.id).unwrap_or(network);
     let Some(fabric) = Fabric::of(members, network) else { return Vec::new() };
     let hosts = || members.of_network(network).map(|host| host.id);
     let seen: BTreeMap<_, _> =
@@ -76,7 +77,7 @@ pub fn links_among<'a>(
     links
 }
 
-/// A host's ends of a network's tunnels, by peer; `None` if the host does not answer.
+/// A host's ends of an owner's tunnels, by peer; `None` if the host does not answer.
 pub fn ends(view: &LeadingView, network: NetworkId, host: HostId) -> Option<BTreeMap<HostId, End<'_>>> {
     let picture = view.evidence.pictures.get(&host).filter(|_| view.evidence.answers(host))?;
     let table = picture.tunnels();

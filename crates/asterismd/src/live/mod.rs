@@ -14,7 +14,7 @@ use asterism_model::{
 };
 use asterism_planner::{
     Finding, HealthTimeouts, LaneStatus, Phase, SessionEvidence, Targets, Verdict, budget, finding::Motion,
-    whatif::election_time,
+    verify::is_detached, whatif::election_time,
 };
 
 use crate::{clock::Clock, leader::LeadingView};
@@ -47,7 +47,8 @@ pub fn role_waits(
         | Finding::PreferredPoolPassedOver { .. }
         | Finding::NoVni { .. } => false,
     };
-    let findings = leading.findings.iter().filter(|found| found.network() == network);
+    let owner = state.owner_id(network);
+    let findings = leading.findings.iter().filter(|found| found.network() == owner);
     let waits = findings.filter(is_about).map(|found| found.describe(state).to_string());
     // A drain is waited for; other roles stay where they are.
     let is_kept = state.settings().mode == Mode::ReadOnly && !host.is_eligible();
@@ -121,9 +122,7 @@ pub fn waiting_for(state: &NetworkState, lane: &LaneStatus) -> String {
     let labels = |peers: &BTreeSet<HostId>| {
         peers.iter().map(|peer| state.host_label(*peer)).collect::<Vec<String>>().join(", ")
     };
-    let name = |network: &NetworkId| {
-        state.networks().get(network).map_or_else(|| network.to_string(), |known| known.name.to_string())
-    };
+    let name = |network: &NetworkId| state.network_label(*network);
     for (network, peers) in &lane.postponed.withheld {
         let peers = labels(peers);
         reasons.push(match is_carrier_network(*network) {
@@ -239,6 +238,7 @@ pub fn conversion(
     network: &PrivateNetwork,
 ) -> Option<v1::Conversion> {
     let mut conversion = convert::conversion(state, network)?;
+    let network = state.tunnel_owner(network.id)?;
     // Findings about an older state may belong to an earlier step.
     let changed_at = state.topologies().get(&network.id)?.revision.max(network.revision);
     let is_about = |found: &&Finding| {
@@ -271,13 +271,14 @@ pub fn network_status(
     let programmed = hosts
         .iter()
         .filter(|host| leading.lane(**host).is_some_and(|lane| lane.settled_at.is_some()))
+        .filter(|host| !leading.evidence.pictures.get(host).is_some_and(|it| is_detached(it, network)))
         .count();
     let mut links = links(state, Some(leading), network);
     links.retain(|link| link.kind != LinkKind::Probe);
     let answers = |host| leading.evidence.answers(host);
     let direct = links.iter().filter(|it| it.kind == LinkKind::Direct && answers(it.from) && answers(it.to));
     let [failover_ms, failover_without_leader_ms, failover_inside_pools_ms] =
-        failover_ms(state, &leading.budget, network, &links);
+        failover_ms(state, &leading.budget, state.tunnel_owner(network.id).unwrap_or(network), &links);
     v1::NetworkStatus {
         failover_ms,
         failover_without_leader_ms,

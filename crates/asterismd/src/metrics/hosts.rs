@@ -1,6 +1,6 @@
 //! Metrics of each host: session, writes, tunnels and BFD load.
 
-use asterism_planner::{LaneStatus, Phase, Targets};
+use asterism_planner::{LaneStatus, Phase, Targets, verify::is_detached};
 
 use super::{Counters, Sheet};
 use crate::leader::LeadingView;
@@ -59,6 +59,18 @@ pub(super) fn fill(
         "On the leader: rows that differ from the target, on a connected host",
         &|lane| Some(lane.drift(targets)?.rows as f64),
     );
+    let help = "On the leader: networks whose bridge on a host is not connected to their shared tunnels";
+    seen("asterism_host_networks_detached", help, &|lane| {
+        let (picture, host) = (leading?.evidence.pictures.get(&lane.host)?, state.hosts().get(&lane.host)?);
+        Some(state.networks().values().filter(|it| is_detached(picture, it) && it.spans(host)).count() as f64)
+    });
+    let help =
+        "On the leader: foreign ports on a host's bridges of shared tunnels; anything but 0 is an alarm";
+    seen("asterism_host_exposing_ports", help, &|lane| {
+        let bridges = leading?.evidence.pictures.get(&lane.host)?.bridges.values();
+        let shared = bridges.filter(|it| it.network.is_some_and(|id| state.trunks().contains_key(&id)));
+        Some(shared.map(|bridge| bridge.foreign_ports).sum::<usize>() as f64)
+    });
     seen("asterism_host_tunnels", "On the leader: Asterism's tunnels on a connected host", &|lane| {
         lane.evidence.answers().then(|| lane.tunnels.all().len() as f64)
     });

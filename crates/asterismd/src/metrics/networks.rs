@@ -20,6 +20,12 @@ pub(super) fn fill(sheet: &mut Sheet, state: &NetworkState, leading: Option<&Lea
     });
     let help = "On the leader: 1 while a network changes its shape";
     sheet.gauges("asterism_network_converting", help, ["network"], converting);
+    let sharing = state.networks().values().filter(|_| leading.is_some()).filter_map(|network| {
+        let oldest = &state.tunnel_owner(network.id)?.name;
+        (*oldest != network.name).then(|| ([network.name.to_string(), oldest.to_string()], 1.0))
+    });
+    let help = "On the leader: 1 if a network shares its tunnels with older ones; alerts name the `oldest`";
+    sheet.gauges("asterism_network_shares_tunnels", help, ["network", "oldest"], sharing);
     let gateways =
         state.networks().values().filter_map(|it| Some((&it.name, gateway(state, leading?, it)?.hosts)));
     let states = [

@@ -63,13 +63,15 @@ pub fn of_transport(pool: &ObservedPool, transport: &TransportName, may_anchor: 
     Some(item(Severity::Warning, "transport", format!("{transport} is a VLAN: {VLAN_DEFECT}"), remedy))
 }
 
-/// Xen Orchestra writes such a rule as one flow for each port that exists at that time.
+/// Xen Orchestra writes such a rule as one flow for each port that exists at that time. XCP-ng's
+/// `sdncontroller.py` finds no port for a member of a bond.
 fn network_rules(pool: &ObservedPool) -> Option<CheckItem> {
     let ours = pool.traffic_rules.networks.iter().filter_map(|network| pool.networks.get(network));
     let mut labels = ours.map(|network| &network.label).peekable();
     labels.peek()?;
     let text = format!(
-        "Xen Orchestra's network-wide traffic rules of {} miss tunnels that are made later, as after an election",
+        "Xen Orchestra's network-wide traffic rules of {} miss tunnels in a bond, as with dual resilience, and \
+        ports that are made later: own tunnels after an election, the port to shared tunnels after a move or repair",
         Listing::from_iter(labels)
     );
     let remedy = "put the rules on the VMs' interfaces; the plugin xo-server-asterism only shortens the gap";

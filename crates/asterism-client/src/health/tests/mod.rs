@@ -2,6 +2,7 @@
 
 mod leaders;
 mod pools;
+mod shared;
 
 use asterism_api::v1::{self, problem, replica};
 use expect_test::{Expect, expect};

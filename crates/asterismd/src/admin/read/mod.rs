@@ -145,7 +145,8 @@ impl Reader {
             let meters = inventory.as_ref().filter(|_| request.network.is_some()).map(|it| &it.meters);
             topology.links = links(&view.state, shown.leading.as_ref(), meters, network);
             if let (Some(leading), Some(verdicts)) = (&shown.leading, &verdicts) {
-                let findings = leading.findings.iter().filter(|found| found.network() == network.id);
+                let owner = view.state.owner_id(network.id);
+                let findings = leading.findings.iter().filter(|found| found.network() == owner);
                 let waiting = findings.filter(|found| matches!(found, Finding::Waiting { .. }));
                 topology.waiting = waiting.map(|found| found.describe(&view.state).to_string()).collect();
                 if view.state.settings().mode == Mode::ReadOnly && is_moving(&topology) {
@@ -219,7 +220,7 @@ fn links(
                 LinkKind::Probe => Some(false),
             },
             interval_ms: link.ends.into_iter().flatten().map(live::End::interval_ms).max().unwrap_or(0),
-            traffic: meters.and_then(|meters| meters.tunnel(network.id, link.from, link.to)),
+            traffic: meters.and_then(|meters| meters.tunnel(state.owner_id(network.id), link.from, link.to)),
         }
     };
     let mut links: Vec<v1::Link> = live::links(state, leading, network).into_iter().map(convert).collect();

@@ -1,6 +1,9 @@
 //! What the planner would do now, and how hosts differ from their targets.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cell::LazyCell,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use asterism_api::v1::{self, planned_choice::Subject};
 use asterism_model::{
@@ -10,6 +13,7 @@ use asterism_planner::{Targets, plan, to_plan};
 use asterism_raft::View;
 
 use super::{Reader, explain::finding};
+use crate::live;
 
 impl Reader {
     pub fn plan(&self, view: &View) -> v1::Plan {
@@ -29,7 +33,7 @@ impl Reader {
             choices: planned
                 .changes
                 .iter()
-                .filter_map(|(id, change)| Some((state.networks().get(id)?, change)))
+                .filter_map(|(id, change)| Some((state.network_or_trunk(*id)?, change)))
                 .flat_map(|(network, change)| choices(state, state, network, change))
                 .collect(),
             hosts: hosts.collect(),
@@ -37,9 +41,7 @@ impl Reader {
                 .findings
                 .iter()
                 .map(|found| {
-                    let network = state.networks().get(&found.network());
-                    let name = network
-                        .map_or_else(|| found.network().to_string(), |network| network.name.to_string());
+                    let name = state.network_label(found.network());
                     finding("planner", format!("network {name}: {}", found.describe(state)), Vec::new())
                 })
                 .collect(),
@@ -51,7 +53,7 @@ impl Reader {
         let evidence = self.view.borrow().leading.as_ref().map(|leading| leading.evidence.clone());
         let mut planned =
             plan(state, &evidence.unwrap_or_default(), &self.timeouts, self.clock.tick()).changes;
-        let networks = state.networks().values().filter_map(|network| {
+        let networks = state.tunnel_owners().filter_map(|network| {
             // An operation that starts a move changes the topology itself.
             let unplanned = || state.topologies().get(&network.id).cloned().map(to_plan);
             Some(choices(before, state, network, &planned.remove(&network.id).or_else(unplanned)?))
@@ -60,7 +62,7 @@ impl Reader {
     }
 }
 
-/// The changes in one network since `old`, in the usual order for operators.
+/// The changes in one network or trunk since `old`, in the usual order for operators.
 fn choices(
     old: &NetworkState,
     state: &NetworkState,
@@ -69,9 +71,18 @@ fn choices(
 ) -> Vec<v1::PlannedChoice> {
     let before = old.topologies().get(&network.id);
     let label = |pool: Option<PoolId>| pool.map(|pool| state.pool_label(pool));
+    let others = LazyCell::new(|| live::count(state.members_of(network.id).skip(1).count()));
     let choice = |subject: Subject, from: Option<String>, to: Option<String>, cause: v1::Cause| {
-        let network = network.name.to_string();
-        v1::PlannedChoice { network, subject: subject.into(), pool: None, from, to, cause: cause.into() }
+        let (network, other_networks) = (network.name.to_string(), Some(*others).filter(|it| *it > 0));
+        v1::PlannedChoice {
+            network,
+            other_networks,
+            subject: subject.into(),
+            pool: None,
+            from,
+            to,
+            cause: cause.into(),
+        }
     };
     let mut choices = Vec::new();
     if before.is_none() {

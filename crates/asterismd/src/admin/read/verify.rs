@@ -10,6 +10,8 @@ use crate::live;
 
 /// The most problems in an answer: more than anybody reads, and within the size limit of a message.
 const MAX_PROBLEMS: usize = 1000;
+/// The most names in `shared_with` of all problems together, for the same limit.
+const MAX_NAMES: usize = 30_000;
 
 impl Reader {
     /// Only the leader can answer.
@@ -41,16 +43,11 @@ impl Reader {
         });
         found.problems.extend(duplicates.flat_map(|duplicate| duplicate.problems(state)));
         let count = |severity: Severity| live::count(found.count(severity));
-        let mut problems: Vec<v1::Problem> =
-            found.problems.iter().map(|problem| to_proto(state, problem)).collect();
-        problems.sort_by(|a, b| {
-            let key = |it: &v1::Problem| (it.severity, it.network.clone(), it.host.clone(), it.peer.clone());
-            key(a).cmp(&key(b))
-        });
-        problems.truncate(MAX_PROBLEMS);
+        let slowed = only.is_none().then(|| verify::slowed_failover(state, &leading.budget));
         Ok(v1::Verification {
             mark: Some(self.mark(view)),
-            problems,
+            problems: listed(state, &found.problems),
+            slowed_failover: slowed.flatten(),
             broken: count(Severity::Broken),
             degraded: count(Severity::Degraded),
             coming_up: count(Severity::ComingUp),
@@ -62,6 +59,20 @@ impl Reader {
     }
 }
 
+fn listed(state: &NetworkState, problems: &[Problem]) -> Vec<v1::Problem> {
+    let mut all = Vec::from_iter(problems.iter().map(|it| (to_proto(state, it), &it.shared_with)));
+    all.sort_by_cached_key(|(it, _)| (it.severity, it.network.clone(), it.host.clone(), it.peer.clone()));
+    let mut room = MAX_NAMES;
+    let named = all.into_iter().take(MAX_PROBLEMS).map(|(mut problem, others)| {
+        if let Some(left) = room.checked_sub(others.len()) {
+            room = left;
+            problem.shared_with = others.iter().map(|id| state.network_label(*id)).collect();
+        }
+        problem
+    });
+    named.collect()
+}
+
 fn to_proto(state: &NetworkState, problem: &Problem) -> v1::Problem {
     let network = problem.network.map(|id| match state.networks().get(&id) {
         Some(network) => network.name.to_string(),
@@ -69,6 +80,8 @@ fn to_proto(state: &NetworkState, problem: &Problem) -> v1::Problem {
     });
     v1::Problem {
         network,
+        shared_with: Vec::new(),
+        is_local: problem.is_local,
         host: problem.host.map(|host| state.host_label(host)),
         peer: problem.peer.map(|peer| state.host_label(peer)),
         kind: kind(problem.kind).into(),
@@ -115,6 +128,8 @@ fn kind(kind: Kind) -> v1::problem::Kind {
         Kind::Gateway => v1::problem::Kind::Gateway,
         Kind::PoolUnreachable => v1::problem::Kind::PoolUnreachable,
         Kind::PoolsApart => v1::problem::Kind::PoolsApart,
+        Kind::Exposed => v1::problem::Kind::Exposed,
+        Kind::GuestTags => v1::problem::Kind::GuestTags,
         Kind::LossyLink => v1::problem::Kind::LossyLink,
     }
 }

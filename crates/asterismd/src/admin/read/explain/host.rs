@@ -4,7 +4,7 @@ use asterism_api::{convert, v1};
 use asterism_model::{Host, LeftOut, NetworkState, PrivateNetwork, Uplinks, pool::Standing};
 use asterism_planner::{Targets, links::Fabric};
 
-use super::{Reader, finding, mesh, statement, way_up};
+use super::{Reader, finding, mesh, shared, statement, way_up};
 use crate::{admin::read::bfd, leader::LeadingView, live};
 
 impl Reader {
@@ -42,8 +42,9 @@ impl Reader {
         if let Some(obstacle) = host.encryption_obstacle() {
             findings.push(statement("encryption", format!("no encrypted networks: {obstacle}")));
         }
+        findings.extend(leading.and_then(|leading| shared::of_host(state, &leading.evidence, host)));
         let roles = convert::host(state, host).offices;
-        let spans = state.networks().values().filter(|network| network.pools.contains_key(&host.pool));
+        let spans = state.tunnel_owners().filter(|network| network.pools.contains_key(&host.pool));
         findings.extend(spans.map(|network| {
             let role = roles.iter().find(|role| role.network == network.name.as_str());
             place_in(&targets, leading, network, host, role)
@@ -84,7 +85,11 @@ fn place_in(
     words.extend(way_up(state, leading, network.id, host.id, &uplinks));
     words.extend(mesh::direct_tunnels(targets.members(), leading, network, host));
     let because = role.map(|role| role_findings(state, leading, network, host, role));
-    finding("place", format!("network {}: {}", network.name, words.join("; ")), because.unwrap_or_default())
+    finding(
+        "place",
+        format!("network {}: {}", state.network_label(network.id), words.join("; ")),
+        because.unwrap_or_default(),
+    )
 }
 
 /// Changes of the host's roles that are in progress, and what they wait for.

@@ -9,7 +9,7 @@ use crate::{leader::LeadingView, live};
 
 /// Whether the network is a mesh now, or will be one when it is first planned.
 pub(super) fn is_mesh(state: &NetworkState, network: &PrivateNetwork) -> bool {
-    state.topologies().get(&network.id).map_or(network.shape == Shape::Mesh, Topology::is_mesh)
+    state.topology(network.id).map_or(network.shape == Shape::Mesh, Topology::is_mesh)
 }
 
 impl Reader {
@@ -29,7 +29,7 @@ impl Reader {
             );
             statement("mesh_host", format!("{}: {}", state.host_label(host.id), words.join("; ")))
         });
-        let vni = state.topologies().get(&network.id).map(|topology| topology.vni);
+        let vni = state.topology(network.id).map(|topology| topology.vni);
         let vni = vni.map_or_else(|| "no VNI yet".to_owned(), |vni| format!("VNI {vni}"));
         finding(
             "mesh",
@@ -46,6 +46,7 @@ pub(super) fn direct_tunnels(
     network: &PrivateNetwork,
     host: &Host,
 ) -> Option<String> {
+    let network = members.state().tunnel_owner(network.id)?;
     let fabric = Fabric::of(members, network)?;
     let mut peers = Some(fabric.direct_peers(host)).filter(|peers| !peers.is_empty())?;
     let (what, all) = (if fabric.topology().is_mesh() { "direct tunnels" } else { "probes" }, peers.len());

@@ -4,6 +4,7 @@ mod host;
 mod mesh;
 mod mtu;
 mod network;
+mod shared;
 
 use asterism_api::{ApiError, FieldError, convert, v1};
 use asterism_model::{HostId, NetworkId, NetworkState};
@@ -25,7 +26,8 @@ impl Reader {
         let findings = match &request.subject {
             Some(v1::explain_request::Subject::Network(name)) => {
                 let network = view.state.find_network(&convert::parse_name("network", name)?)?;
-                let waits = self.waits(&view.state, |wait| wait.network == Some(network.id));
+                let ids = [network.id, view.state.owner_id(network.id)].map(Some);
+                let waits = self.waits(&view.state, |wait| ids.contains(&wait.network));
                 [self.explain_network(&view.state, network), waits].concat()
             }
             Some(v1::explain_request::Subject::Host(label)) => {
@@ -72,7 +74,7 @@ fn way_up(
     let names: Vec<String> = uplinks.iter().map(|uplink| state.host_label(*uplink)).collect();
     let mut words = vec![format!("uplink to {}", names.join(", then "))];
     let Some(leading) = leading else { return words };
-    let seen = live::ends(leading, network, host).unwrap_or_default();
+    let seen = live::ends(leading, state.owner_id(network), host).unwrap_or_default();
     let ends: Vec<(HostId, live::End<'_>)> =
         uplinks.iter().filter_map(|uplink| Some((*uplink, *seen.get(uplink)?))).collect();
     words.push(match ends.iter().find(|(_, end)| end.is_active() == Some(true)) {

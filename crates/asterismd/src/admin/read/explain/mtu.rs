@@ -45,10 +45,12 @@ pub(super) fn ipsec_mtu_finding(state: &NetworkState, network: &PrivateNetwork) 
 /// The largest MTU of a plain network with which its packets fit between all hosts. `None` where none of them
 /// are encrypted.
 fn room_beside_encrypted(state: &NetworkState, network: &PrivateNetwork) -> Option<u16> {
+    if network.is_encrypted {
+        return None;
+    }
     let encrypted = PrivateNetwork { is_encrypted: true, ..network.clone() };
-    let is_alike = |other: &&PrivateNetwork| {
-        !network.is_encrypted && other.is_encrypted && other.encapsulation == network.encapsulation
-    };
+    let is_alike =
+        |other: &&PrivateNetwork| other.is_encrypted && other.encapsulation == network.encapsulation;
     let shared = |other: &PrivateNetwork| {
         let hosts = state.hosts().values().filter(|host| network.spans(host) && other.spans(host));
         let transports = hosts.filter_map(|host| {
@@ -57,7 +59,7 @@ fn room_beside_encrypted(state: &NetworkState, network: &PrivateNetwork) -> Opti
         });
         transports.collect::<Vec<Transport>>()
     };
-    let ways = state.networks().values().filter(is_alike).map(shared).filter(|hosts| hosts.len() > 1);
+    let ways = state.tunnel_owners().filter(is_alike).map(shared).filter(|hosts| hosts.len() > 1);
     ways.flatten().map(|transport| transport.mtu.saturating_sub(encrypted.overhead(transport.address))).min()
 }
 

@@ -14,7 +14,7 @@ use asterism_planner::{
 use super::{
     Reader, finding, mesh,
     mtu::{ipsec_mtu_finding, mtu_finding},
-    statement, way_up,
+    shared, statement, way_up,
 };
 use crate::{admin::read::bfd, leader::LeadingView};
 
@@ -34,6 +34,7 @@ impl Reader {
             let place = Place { state, leading, network };
             findings.extend(explained.pools.iter().map(|pool| self.pool_finding(&place, pool)));
         }
+        findings.extend(shared::of_network(state, &evidence, network));
         findings.extend(left_out_findings(state, network));
         findings.extend(encryption_finding(state, network));
         findings.push(bfd_finding(state, &explained));

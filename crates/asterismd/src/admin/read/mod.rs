@@ -85,6 +85,7 @@ impl Reader {
         let (state, leading) = (&view.state, shown.leading.as_ref());
         let targets = Targets::of(state);
         let inventory = leading.map(|leading| Inventory::of(state, leading, request.host.is_some()));
+        let by_name = BTreeMap::from_iter(state.networks().values().map(|it| (it.name.as_str(), it)));
         let hosts = convert::list_hosts(state, request)?.into_iter().map(|host| {
             let lane = leading.and_then(|leading| leading.lane(host.id));
             let mut message = convert::host(state, host);
@@ -97,7 +98,7 @@ impl Reader {
                 pool_status::label(health, &mut message.transports);
             }
             for role in &mut message.offices {
-                let network = role.network.parse().ok().and_then(|name| state.network_named(&name));
+                let network = by_name.get(role.network.as_str());
                 if let (Some(leading), Some(network)) = (leading, network) {
                     role.waiting_for = live::role_waits(state, leading, network.id, host).join("; ");
                 }
@@ -114,9 +115,11 @@ impl Reader {
     ) -> Result<v1::ListNetworksResponse, ApiError> {
         let shown = self.view.borrow().clone();
         let networks = convert::list_networks(&view.state, request.network.as_ref())?;
+        let sharers = convert::Sharers::of(&view.state);
         let inventory = shown.leading.as_ref().map(|leading| Inventory::of(&view.state, leading, false));
         let networks = networks.into_iter().map(|network| {
             let mut message = convert::network(&view.state, network);
+            message.sharing = sharers.sharing(network, request.network.is_some());
             if let Some(leading) = &shown.leading {
                 message.status = Some(live::network_status(&view.state, leading, network));
                 message.conversion = live::conversion(&view.state, leading, network);
@@ -139,9 +142,11 @@ impl Reader {
         let shown = self.view.borrow().clone();
         let verdicts = shown.leading.as_ref().map(|leading| self.verdicts(&view.state, leading));
         let networks = convert::list_networks(&view.state, request.network.as_ref())?;
+        let sharers = convert::Sharers::of(&view.state);
         let inventory = shown.leading.as_ref().map(|leading| Inventory::of(&view.state, leading, false));
         let topologies = networks.into_iter().map(|network| {
             let mut topology = convert::topology(&view.state, network);
+            topology.sharing = sharers.sharing(network, request.network.is_some());
             let meters = inventory.as_ref().filter(|_| request.network.is_some()).map(|it| &it.meters);
             topology.links = links(&view.state, shown.leading.as_ref(), meters, network);
             if let (Some(leading), Some(verdicts)) = (&shown.leading, &verdicts) {

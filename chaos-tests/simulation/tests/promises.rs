@@ -14,15 +14,20 @@ fn assert_kept(report: &Report) {
     );
 }
 
+/// For seeds that failed with such networks.
+fn own_tunnels() -> Options {
+    Options { has_own_tunnels_only: true, ..Options::default() }
+}
+
 /// A seed gives another plan with other kinds of faults.
 fn without_sites() -> Options {
     let kinds = FaultKind::ALL.iter().copied().filter(|kind| !kind.is_of_site());
-    Options { faults: Some(kinds.collect()), ..Options::default() }
+    Options { faults: Some(kinds.collect()), ..own_tunnels() }
 }
 
 /// These runs failed with few VMs. More would keep bridges and hosts that they remove.
 fn assert_kept_with_few_vms(seed: u64, plan: Vec<Fault>) {
-    let mut world = World::new(seed, &Options::default(), plan);
+    let mut world = World::new(seed, &own_tunnels(), plan);
     world.has_many_vms = false;
     world.run();
     assert_eq!(world.violation(), None, "seed {seed}");
@@ -50,6 +55,7 @@ fn these_seeds_keep_every_promise_and_every_fault_happens() {
         "unicast probes between the faults",
         "unicast probes after the faults",
         "unicast probes from VLANs",
+        "unicast probes over shared tunnels",
     ] {
         assert!(tally.counts.get(done).is_some_and(|count| *count > 0), "no {done}: {:?}", tally.counts);
     }
@@ -155,7 +161,7 @@ fn trouble_between_pools_stays_between_pools() {
 #[test]
 fn seeds_with_sites_that_failed_once_keep_every_promise() {
     for seed in [1798707416961962, 1798708088837345, 1798710608448344] {
-        assert_kept(&run(seed, &Options::default()));
+        assert_kept(&run(seed, &own_tunnels()));
     }
 }
 
@@ -166,6 +172,16 @@ fn external_whatever_is_broken_is_caught() {
         // With seed 1, `kept-ports` takes a minute. `guests-hidden` shows in 3 of 100 seeds.
         let caught = (2..=201).any(|seed| run(seed, &options).violation.is_some());
         assert!(caught, "{broken} is seen by no oracle in 200 seeds");
+    }
+}
+
+/// Wrong tags also keep a network from converging, which must not be the only sign.
+#[test]
+fn external_wrong_tags_are_caught_as_leaks() {
+    for broken in [Breakage::TagsReused, Breakage::RepairsUntagged, Breakage::LinksUnlimited] {
+        let options = Options { broken: Some(broken), ..Options::default() };
+        let mut violations = (2..=201).filter_map(|seed| run(seed, &options).violation);
+        assert!(violations.any(|it| it.oracle == "isolation"), "{broken} leaks in none of 200 seeds");
     }
 }
 

@@ -57,7 +57,7 @@ impl SimArguments {
             faults: kinds.map(|kinds| kinds.iter().filter_map(|kinds| kinds.0).collect()),
             only: self.runs.only.clone(),
             broken: self.broken,
-            is_traced: false,
+            ..Options::default()
         }
     }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use asterism_model::{
     Host, HostId, Topology,
     clocks::{Gap, runs_ahead},
+    trunk::{MAC_TABLE_SIZE, is_trunk},
 };
 use asterism_planner::{
     Targets, check, diff,
@@ -13,7 +14,7 @@ use asterism_planner::{
 };
 use asterism_testkit::broadcast::flood;
 
-use crate::sim::{leader_state::LeaderState, world::World};
+use crate::sim::{leader_state::LeaderState, machine::Machine, world::World};
 
 /// Counts of log entries and of row changes on hosts and pools.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,6 +41,7 @@ impl World {
             self.hosts_have_their_targets()?;
             self.pools_have_their_targets()?;
             self.gateways_work()?;
+            self.members_have_their_links()?;
         }
         self.all_pairs_reach_one_another()?;
         self.no_host_takes_a_detour()
@@ -162,6 +164,28 @@ impl World {
         Ok(())
     }
 
+    /// Together with a connected trunk, this connects each member.
+    fn members_have_their_links(&self) -> Result<(), String> {
+        let state = self.consensus.state();
+        for network in state.networks().values().filter(|it| state.topology(it.id).is_some()) {
+            let mut first = None;
+            for machine in state.participants_of(network).filter_map(|host| self.machine_at(&host.ovsdb)) {
+                let Machine { label, db, .. } = &self.machines[machine];
+                let link = db.link(network.id);
+                let vlan =
+                    link.filter(|it| it.columns.has_mode).and_then(|it| Some((it.trunk, it.columns.tag?)));
+                if vlan.map(|(trunk, _)| trunk) != network.trunk || *first.get_or_insert(vlan) != vlan {
+                    return Err(format!("{} has a wrong link on {label}: {link:?}", network.id));
+                }
+                let mut trunks = db.rows.bridges.values().filter(|it| it.network.is_some_and(is_trunk));
+                if let Some(small) = trunks.find(|it| it.settings.mac_table_size != Some(MAC_TABLE_SIZE)) {
+                    return Err(format!("{} on {label} has a small MAC table", small.name));
+                }
+            }
+        }
+        Ok(())
+    }
+
     fn pools_have_their_targets(&self) -> Result<(), String> {
         let state = self.consensus.state();
         for pool in state.pools().values() {
@@ -197,7 +221,7 @@ impl World {
     fn all_pairs_reach_one_another(&self) -> Result<(), String> {
         let state = self.consensus.state();
         let mut links = self.fabric.broadcast_links(false);
-        for network in state.networks().values() {
+        for network in state.tunnel_owners() {
             let Some(topology) = state.topologies().get(&network.id) else { continue };
             let is_converted = topology.temporary_vni.is_none()
                 && topology.wiring == Topology::empty(topology.vni, network.shape).wiring;

@@ -40,12 +40,21 @@ impl World {
         self.judge("loops", verdict);
     }
 
+    /// With only a link, a member's bridge is in no loop. So the other checks need to follow only tunnels.
+    ///
+    /// # Errors
+    /// A bridge has both.
+    pub fn no_bridge_has_link_and_tunnels(&self) -> Result<(), String> {
+        let found = self.machines.iter().find_map(|it| Some((it.db.doubly_connected()?, &it.label)));
+        found.map_or(Ok(()), |(network, host)| Err(format!("{network} has a link and tunnels on {host}")))
+    }
+
     fn no_frame_comes_twice(&self) -> Result<(), String> {
         for (network, links) in self.fabric.broadcast_links(self.broken == Some(Breakage::BondsIgnored)) {
             let Some(pair) = find_duplicate(&links) else { continue };
             let machines_in = |state: &NetworkState| {
                 let hosts =
-                    state.networks().get(&network).into_iter().flat_map(|it| state.participants_of(it));
+                    state.network_or_trunk(network).into_iter().flat_map(|it| state.participants_of(it));
                 hosts.filter_map(|host| self.machine_at(&host.ovsdb)).collect()
             };
             if !self.is_any_host_restored(network)

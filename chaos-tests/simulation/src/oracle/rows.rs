@@ -12,6 +12,10 @@ use asterism_planner::Targets;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Fact {
     Bridge(NetworkId, String),
+    Link {
+        network: NetworkId,
+        trunk: NetworkId,
+    },
     Tunnel {
         network: NetworkId,
         name: CompactString,
@@ -30,7 +34,10 @@ enum Fact {
 impl Fact {
     fn network(&self) -> NetworkId {
         match self {
-            Self::Bridge(network, _) | Self::Tunnel { network, .. } | Self::Role { network, .. } => *network,
+            Self::Bridge(network, _)
+            | Self::Link { network, .. }
+            | Self::Tunnel { network, .. }
+            | Self::Role { network, .. } => *network,
         }
     }
 
@@ -42,6 +49,7 @@ impl Fact {
         };
         match self {
             Self::Bridge(_, name) => bridge.name == *name,
+            Self::Link { trunk, .. } => bridge.trunk == Some(*trunk),
             Self::Tunnel { name, kind, options, .. } => {
                 has(name, &|_, tunnel| tunnel.kind.into_str() == kind && tunnel.is_shown_by(options))
             }
@@ -77,7 +85,7 @@ pub fn explain(
         let mut hosts = state.hosts().values().filter(|_| is_other);
         let Some(host) = hosts.find(|host| endpoints.contains(&host.ovsdb)) else { continue };
         let networks: BTreeSet<NetworkId> = added.iter().map(Fact::network).collect();
-        let networks = networks.iter().filter_map(|network| state.networks().get(network));
+        let networks = networks.iter().filter_map(|network| state.network_or_trunk(*network));
         // The BFD budget is irrelevant here.
         let target = Targets::with(state, Arc::default()).part(host.id, networks);
         added.retain(|fact| !fact.is_wanted_by(&target));
@@ -93,9 +101,11 @@ pub fn explain(
     }
 }
 
-/// The facts of the bridges in `rows` that differ from `there`.
+/// The facts of the links in `rows`, and of its bridges that differ from `there`.
 fn facts(rows: &ObservedHost, there: &ObservedHost) -> BTreeSet<Fact> {
-    let mut facts = BTreeSet::new();
+    let links = rows.trunk_links.iter();
+    let mut facts: BTreeSet<Fact> =
+        links.filter_map(|(&network, it)| Some(Fact::Link { network, trunk: it.trunk? })).collect();
     let differs = |(uuid, bridge): &(&RowUuid, _)| there.bridges.get(uuid) != Some(*bridge);
     for (_, bridge) in rows.bridges.iter().filter(differs) {
         if let Some(network) = bridge.network {

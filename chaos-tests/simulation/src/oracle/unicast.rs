@@ -123,10 +123,13 @@ impl World {
     fn probe(&mut self, network: NetworkId, mac: Mac) -> Result<(), String> {
         let segment = &self.segments[&network];
         let home = Switch::Host(segment.vms[&mac].machine);
+        let is_member = self.consensus.state().owner_id(network) != network;
         let delivers = segment.port_of(home, mac).is_none_or(|port| port == LOCAL);
         for (from, _) in right_ports(segment, mac).into_iter().filter(|(switch, _)| *switch != home) {
             self.tally.count(match from {
+                Switch::Trunk(..) => continue,
                 Switch::Site(_) => "unicast probes from VLANs",
+                Switch::Host(_) if is_member => "unicast probes over shared tunnels",
                 Switch::Host(_) if self.healing.is_some() => "unicast probes after the faults",
                 Switch::Host(_) => "unicast probes between the faults",
             });
@@ -147,7 +150,7 @@ impl World {
                 (Excuse::Unseen, _) => "addresses excused: no leader saw the change",
                 (Excuse::Migration, _) => "addresses excused: a migration in stars",
                 (Excuse::Forgotten, Switch::Site(_)) => "addresses excused: nothing can announce the VM",
-                (Excuse::Forgotten, Switch::Host(_)) => continue,
+                (Excuse::Forgotten, Switch::Host(_) | Switch::Trunk(..)) => continue,
             });
             segment.learned.remove(&(switch, mac));
         }
@@ -156,16 +159,17 @@ impl World {
     /// Whether BFD is about to show a change, the leader can't repair, or a gateway is being removed.
     fn is_unsettled(&self, network: NetworkId) -> bool {
         let switches = BTreeSet::from_iter(self.segments[&network].interfaces.iter().map(|end| end.switch));
-        self.fabric.ends.values().any(|end| end.network == network && end.coming != end.reported)
+        let carries = |owner| owner == network || switches.iter().any(|it| it.trunk() == Some(owner));
+        self.fabric.ends.values().any(|end| end.coming != end.reported && carries(end.network))
             || switches.into_iter().any(|switch| match switch {
-                Switch::Host(_) => self.is_out_of_reach(switch),
+                Switch::Host(_) | Switch::Trunk(..) => self.is_out_of_reach(switch),
                 Switch::Site(_) => !self.has_gateway(network),
             })
     }
 
     /// Whether a host forwards frames, while no leader can read and write its rows without delay.
     fn is_out_of_reach(&self, switch: Switch) -> bool {
-        let Switch::Host(number) = switch else { return false };
+        let Some(number) = switch.machine() else { return false };
         let (machine, epoch) = (&self.machines[number], self.consensus.state().epoch());
         let has_session = self.sessions.values().any(|session| {
             let replica = &self.replicas[session.replica];

@@ -81,6 +81,20 @@ breakages! {
     BeaconsSilent "beacons-silent",
     /// A fault between sites also cuts one host off from its own pool.
     SitesLeak "sites-leak",
+    /// A new link gets the tag of a deleted network.
+    TagsReused "tags-reused",
+    /// A link that replaces another one has no VLAN columns.
+    RepairsUntagged "repairs-untagged",
+    /// Links lack `trunks`, so one without tag and mode is in all VLANs.
+    LinksUnlimited "links-unlimited",
+    /// A bridge keeps its tunnels when it gets a link.
+    TunnelsKept "tunnels-kept",
+    /// Switches ignore flushes of shared tunnels.
+    TrunksUnflushed "trunks-unflushed",
+    /// Switches ignore flushes of a link's end in the member's bridge.
+    MemberEndsUnflushed "member-ends-unflushed",
+    /// Switches ignore flushes of a link's end in the trunk's bridge.
+    TrunkEndsUnflushed "trunk-ends-unflushed",
 }
 
 impl fmt::Display for Breakage {

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use asterism_model::RowUuid;
+use asterism_model::{NetworkId, RowUuid};
 
 use super::Time;
 
@@ -31,6 +31,8 @@ pub struct Vm {
 pub enum Switch {
     /// The network's bridge on a machine.
     Host(usize),
+    /// The network's VLAN in the bridge of a trunk on a machine. Each VLAN learns by itself.
+    Trunk(usize, NetworkId),
     /// The physical switch behind a gateway, by VLAN tag. No controller can flush it.
     Site(u16),
 }
@@ -38,7 +40,7 @@ pub enum Switch {
 /// The port of a VM, or of a machine on the VLAN.
 pub const LOCAL: RowUuid = RowUuid(0);
 
-/// One end of a tunnel, or of a link between a gateway and the site's switch.
+/// One end of a tunnel, of a link to a trunk, or of a link between a gateway and the site's switch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Interface {
     pub switch: Switch,
@@ -71,6 +73,22 @@ pub enum Frame {
 /// The switches that accept a frame, each with the port of its arrival.
 pub type Arrivals = Vec<(Switch, RowUuid)>;
 
+impl Switch {
+    pub fn machine(self) -> Option<usize> {
+        match self {
+            Self::Host(machine) | Self::Trunk(machine, _) => Some(machine),
+            Self::Site(_) => None,
+        }
+    }
+
+    pub fn trunk(self) -> Option<NetworkId> {
+        match self {
+            Self::Trunk(_, trunk) => Some(trunk),
+            Self::Host(_) | Self::Site(_) => None,
+        }
+    }
+}
+
 impl Interface {
     pub fn plain(switch: Switch, port: RowUuid, peer: (Switch, RowUuid)) -> Self {
         Self {
@@ -92,8 +110,8 @@ impl Segment {
         self.learned.get(&(switch, mac)).map(|entry| entry.port)
     }
 
-    pub fn flush(&mut self, switch: Switch, port: RowUuid) {
-        self.learned.retain(|(of, _), entry| (*of, entry.port) != (switch, port));
+    pub fn flush(&mut self, machine: usize, port: RowUuid) {
+        self.learned.retain(|(of, _), entry| (of.machine(), entry.port) != (Some(machine), port));
     }
 
     /// What a bond announces: the addresses that its switch has learned on other ports, right or wrong.

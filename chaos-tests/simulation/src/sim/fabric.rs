@@ -31,10 +31,12 @@ impl World {
                 self.cut_links.get(&(one.min(other), one.max(other))).is_some_and(|cuts| !cuts.is_empty());
             carries(&self.machines[one]) && carries(&self.machines[other]) && !is_cut
         });
+        self.survey_links();
         self.expect_turns();
         self.follow_bonds();
         self.judge_fabric();
         self.judge_vlans();
+        self.judge("loops", self.no_bridge_has_link_and_tunnels());
     }
 
     /// Operators give a host its new address when they tell the controllers. The old one stays until another

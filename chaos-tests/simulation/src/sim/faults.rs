@@ -140,9 +140,20 @@ kinds! {
     SiteLoss "site-loss" 2,
     /// A pool's site is far away: all of its hosts answer late, each with its own delay.
     SiteDelay "site-delay" 2,
+    /// A link to shared tunnels loses an end, its tag or its mode by hand.
+    EditLink "edit-link" 8,
+    /// XAPI unplugs a network on a host. Its bridge goes, with one end of its link.
+    PoolUnplug "pool-unplug" 3,
+    /// XAPI empties `other_config` of a host's bridges, as at each start of its toolstack.
+    PoolReset "pool-reset" 3,
 }
 
 impl FaultKind {
+    /// Whether it is aimed at shared tunnels.
+    pub fn is_of_sharing(self) -> bool {
+        matches!(self, Self::EditLink | Self::PoolUnplug | Self::PoolReset)
+    }
+
     /// Whether it concerns only the links between sites.
     pub fn is_of_site(self) -> bool {
         matches!(self, Self::SiteCut | Self::SiteApart | Self::SiteLoss | Self::SiteDelay)

@@ -120,6 +120,9 @@ impl World {
             FaultKind::Slow => drop(self.machines[machine].slowed.insert(number)),
             FaultKind::Reset => drop(self.machines[machine].resets.insert(number)),
             FaultKind::Edit => self.edit_by_hand(machine, fault.other),
+            FaultKind::EditLink => return self.edit_link(fault.place, fault.other),
+            FaultKind::PoolUnplug => return side.is_some_and(|side| self.unplug_network(number, side)),
+            FaultKind::PoolReset => return side.is_some_and(|side| self.reset_bridges(number, side)),
             FaultKind::Twice => drop(self.twice.insert(number)),
             FaultKind::PoolHang => return side.is_some_and(|side| self.sides[side].hung.insert(number)),
             FaultKind::PoolRefuse => {

@@ -1,9 +1,15 @@
 //! OVSDB has no command for MAC tables, so the product changes them by side effects. This applies these
 //! effects, and those of bonds and faults, to the [model](super::ethernet).
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use asterism_model::{Beacon, BfdState, HostDiff, NetworkId, PortChange, RowUuid};
+use asterism_model::{
+    Beacon, BfdState, HostDiff, NetworkId, PortChange, RowUuid,
+    trunk::{is_trunk, member_end_name},
+};
 
 use super::{
     Breakage,
@@ -50,9 +56,15 @@ impl World {
     pub fn apply_flushes(&mut self, machine: usize, diff: &HostDiff) {
         for change in diff.change_ports.iter().filter(|change| change.forgets) {
             if self.broken != Some(self.breakage_of_flush(change, diff)) {
-                self.trace
-                    .note(self.now, format_args!("{} flushes {}", self.machines[machine].label, change.name));
-                self.segments.entry(change.network).or_default().flush(Switch::Host(machine), change.port);
+                self.flush(machine, change.port, &change.name);
+            }
+        }
+        for (member, end) in &diff.flush_link_ends {
+            let is_members = end.name == member_end_name(*member);
+            let breakage =
+                if is_members { Breakage::MemberEndsUnflushed } else { Breakage::TrunkEndsUnflushed };
+            if self.broken != Some(breakage) {
+                self.flush(machine, end.port, &end.name);
             }
         }
     }
@@ -82,7 +94,7 @@ impl World {
     pub fn learn(&mut self, network: NetworkId, mac: Mac, arrivals: &Arrivals) {
         let segment = self.segments.entry(network).or_default();
         for &(switch, port) in arrivals {
-            let ageing = if matches!(switch, Switch::Host(_)) { self.ageing } else { AGEING };
+            let ageing = if switch.machine().is_some() { self.ageing } else { AGEING };
             if port == LOCAL || segment.interfaces.iter().any(|end| (end.switch, end.port) == (switch, port))
             {
                 segment.learned.insert((switch, mac), Entry { port, expires: self.now + ageing });
@@ -93,8 +105,15 @@ impl World {
     pub fn switch_name(&self, switch: Switch) -> String {
         match switch {
             Switch::Host(machine) => self.machines[machine].label.to_string(),
+            Switch::Trunk(machine, trunk) => format!("trunk {trunk} of {}", self.machines[machine].label),
             Switch::Site(tag) => format!("VLAN {tag}"),
         }
+    }
+
+    /// Flushes a port in all VLANs.
+    fn flush(&mut self, machine: usize, port: RowUuid, name: &str) {
+        self.trace.note(self.now, format_args!("{} flushes {name}", self.machines[machine].label));
+        self.segments.values_mut().for_each(|segment| segment.flush(machine, port));
     }
 
     fn announce(&mut self, network: NetworkId, exit: &Interface, lost_percent: u64) {
@@ -113,7 +132,8 @@ impl World {
     /// path from it again. The bond's own switch does so from the copy that it had dropped (ADR 27).
     fn count_last_frame(&mut self, network: NetworkId, left: &Interface) {
         let segment = &self.segments[&network];
-        let is_local = |mac: &Mac| segment.port_of(left.switch, *mac) == Some(LOCAL);
+        let Some(home) = left.switch.machine().map(Switch::Host) else { return };
+        let is_local = |mac: &Mac| segment.port_of(home, *mac) == Some(LOCAL);
         let talks = |mac: &Mac| segment.vms.get(mac).is_some_and(|vm| !vm.is_idle);
         let Some(mac) = segment.behind(left).into_iter().filter(is_local).find(talks) else { return };
         let arrivals = segment.send_through(left, Frame::Flooded);
@@ -124,7 +144,9 @@ impl World {
     /// The planted bug that drops this kind of flush.
     fn breakage_of_flush(&self, change: &PortChange, diff: &HostDiff) -> Breakage {
         let topology = self.consensus.state().topologies().get(&change.network);
-        if topology.is_some_and(|topology| topology.temporary_vni.is_some())
+        if is_trunk(change.network) {
+            Breakage::TrunksUnflushed
+        } else if topology.is_some_and(|topology| topology.temporary_vni.is_some())
             || !diff.change_interfaces.is_empty()
         {
             Breakage::ConversionsUnflushed
@@ -142,11 +164,18 @@ impl World {
         let mut all: BTreeMap<_, _> = self.segments.keys().map(|network| (*network, Vec::new())).collect();
         for (&(number, row), end) in &self.fabric.ends {
             let (machine, interfaces) = (&self.machines[number], all.entry(end.network).or_default());
+            let switch = |machine| {
+                if is_trunk(end.network) {
+                    Switch::Trunk(machine, end.network)
+                } else {
+                    Switch::Host(machine)
+                }
+            };
             let mut interface = Interface {
-                switch: Switch::Host(number),
+                switch: switch(number),
                 port: end.port,
                 row,
-                peer: end.peer.filter(|_| end.is_live).map(|(far, row)| (Switch::Host(far), row)),
+                peer: end.peer.filter(|_| end.is_live).map(|(far, row)| (switch(far), row)),
                 is_used: if end.is_bonded { self.fabric.is_used((number, row)) } else { !end.is_blocked },
                 is_enabled: end.reported == BfdState::Up,
                 is_bonded: end.is_bonded,
@@ -164,6 +193,27 @@ impl World {
             }
             interfaces.push(interface);
         }
+        self.share_interfaces(&mut all);
         all
+    }
+
+    /// Gives each member its links, and the tunnels of its trunks. A trunk has no frames of its own.
+    fn share_interfaces(&self, all: &mut BTreeMap<NetworkId, Vec<Interface>>) {
+        let tunnels = BTreeMap::from_iter(all.extract_if(.., |id, _| is_trunk(*id)));
+        let mut vlans = BTreeSet::new();
+        for &(machine, link) in self.links.iter().filter(|(_, link)| link.columns.tag.is_some()) {
+            let near = (Switch::Host(machine), link.member_end);
+            let far = (Switch::Trunk(machine, link.trunk), link.trunk_end);
+            let ends = [Interface::plain(near.0, near.1, far), Interface::plain(far.0, far.1, near)];
+            all.entry(link.member).or_default().extend(ends);
+            vlans.insert((link.member, link.trunk));
+        }
+        // A trunk keeps the addresses of a member that has left, and the member may return.
+        for (member, segment) in self.segments.iter().filter(|_| !tunnels.is_empty()) {
+            vlans.extend(segment.learned.keys().filter_map(|(switch, _)| Some((*member, switch.trunk()?))));
+        }
+        for (member, trunk) in vlans {
+            all.entry(member).or_default().extend(tunnels.get(&trunk).into_iter().flatten());
+        }
     }
 }

@@ -11,11 +11,10 @@ use asterism_model::{
     ObservedPort, Outcome, OvsdbEndpoint, RowUuid, Shared, Stamp, StoredFence,
 };
 use asterism_planner::{Event, reconciler::ClaimOutcome};
-use asterism_testkit::host::{FakeHost, apply_diff, empty, set_vlan_link};
+use asterism_testkit::host::{FakeHost, VlanColumns, apply_diff, empty, set_vlan_link};
 
 use super::{
     Breakage, Time,
-    ethernet::Switch,
     session::{Order, Work},
     world::World,
 };
@@ -53,7 +52,7 @@ pub struct Machine {
     pub boot: u64,
     /// Orders buffered in sockets while the server hangs.
     pub backlog: Vec<u64>,
-    backups: Vec<ObservedHost>,
+    backups: Vec<(ObservedHost, BTreeMap<RowUuid, VlanColumns>)>,
     shown: BTreeMap<RowUuid, Shown>,
     /// VMs by bridge: ports that are not ours.
     pub plugged: BTreeMap<String, usize>,
@@ -162,12 +161,13 @@ impl World {
         if before == *after {
             return event;
         }
-        let has_rows = before.bridges != after.bridges;
+        let has_rows = before.bridges != after.bridges || before.trunk_links != after.trunk_links;
         let has_vlan_ports = before.vlan_ports != after.vlan_ports;
         let applied = match (&order.work, &event) {
             (Work::Transact { diff, .. }, Event::Transacted { outcome: Outcome::Applied, .. }) => diff,
             _ => &HostDiff::empty(host, 0),
         };
+        self.break_links(machine, applied);
         self.apply_flushes(machine, applied);
         if has_rows {
             self.tally.count("transactions applied");
@@ -184,8 +184,8 @@ impl World {
     }
 
     fn remember(&mut self, machine: usize, rows: ObservedHost) {
-        let backups = &mut self.machines[machine].backups;
-        backups.push(rows);
+        let Machine { backups, db, .. } = &mut self.machines[machine];
+        backups.push((rows, db.edited_columns.clone()));
         if backups.len() > BACKUPS {
             backups.remove(0);
         }
@@ -219,6 +219,9 @@ impl World {
                 };
             }
             Some(Breakage::KeptPorts) => diff.to_mut().remove_ports.clear(),
+            Some(Breakage::TunnelsKept) if !diff.add_trunk_links.is_empty() => {
+                diff.to_mut().remove_ports.retain(|port| !port.name.starts_with("at"));
+            }
             Some(Breakage::WrongTunnels) => misdirect(diff.to_mut()),
             Some(Breakage::FenceFalls) => fence.revision = fence.revision.max(stored.revision),
             _ => {}
@@ -288,7 +291,7 @@ impl World {
         it.boot += 1;
         self.fabric.forget(machine);
         for segment in self.segments.values_mut() {
-            segment.learned.retain(|(switch, _), _| *switch != Switch::Host(machine));
+            segment.learned.retain(|(switch, _), _| switch.machine() != Some(machine));
         }
         self.orders.retain(|_, order| order.machine != machine || order.is_awaited);
         self.watch_silence(machine);
@@ -347,8 +350,8 @@ impl World {
     /// Restores an earlier database and restarts the server.
     pub fn put_back(&mut self, machine: usize, place: usize) {
         let it = &mut self.machines[machine];
-        let Some(mut earlier) = it.backups.get(place.checked_rem(it.backups.len()).unwrap_or(0)).cloned()
-        else {
+        let place = place.checked_rem(it.backups.len()).unwrap_or(0);
+        let Some((mut earlier, columns)) = it.backups.get(place).cloned() else {
             return;
         };
         it.boot += 1;
@@ -361,6 +364,7 @@ impl World {
                 .retain(|name, _| it.db.rows.bridges.values().any(|now| now.guests.contains_key(name)));
         }
         it.db.edit(|rows| *rows = ObservedHost { picture, ..earlier });
+        it.db.edited_columns = columns;
         it.is_restored = true;
         let bridges = it.db.rows.bridges.values().filter(|bridge| bridge.foreign_ports > 0);
         it.plugged = bridges.map(|bridge| (bridge.name.clone(), bridge.foreign_ports)).collect();

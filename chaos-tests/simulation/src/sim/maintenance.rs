@@ -51,6 +51,35 @@ impl World {
         network.is_some_and(|network| self.begin_maintenance(number, side, Maintenance::Exported { network }))
     }
 
+    pub fn unplug_network(&mut self, number: usize, side: usize) -> bool {
+        let Some((host, _)) = self.running_host_of(number, side) else { return false };
+        let shows = &mut self.sides[side].fake.shows;
+        let place = self.plan[number].place / 8 % shows.networks.len().max(1);
+        let network = shows.networks.values_mut().nth(place);
+        let Some(tunnel) = network.and_then(|it| it.tunnels.get_mut(&host)) else { return false };
+        tunnel.is_attached = false;
+        shows.picture += 1;
+        self.match_bridges(side);
+        self.pool_changed(side);
+        true
+    }
+
+    pub fn reset_bridges(&mut self, number: usize, side: usize) -> bool {
+        let Some((_, machine)) = self.running_host_of(number, side) else { return false };
+        self.machines[machine].db.edit(|rows| {
+            for bridge in rows.bridges.values_mut() {
+                bridge.settings.forwards_bpdus = Some(false);
+                bridge.settings.mac_table_size = None;
+            }
+        });
+        self.changed(machine);
+        true
+    }
+
+    fn running_host_of(&self, number: usize, side: usize) -> Option<(XapiUuid, usize)> {
+        self.host_of(number, side).filter(|(_, machine)| self.machines[*machine].serves())
+    }
+
     /// The host that a fault hits, with its machine.
     fn host_of(&self, number: usize, side: usize) -> Option<(XapiUuid, usize)> {
         let hosts = &self.sides[side].hosts;

@@ -10,8 +10,9 @@ use asterism_model::{
 use asterism_testkit::host::SITE_BRIDGE;
 
 use super::{
-    Rng,
+    Options, Rng,
     consensus::{Answer, Proposer},
+    sharing,
     world::{SimEvent, World, transport},
 };
 
@@ -30,6 +31,8 @@ pub struct Operator {
     /// states.
     uses_meshes: bool,
     uses_gateways: bool,
+    /// Draws all that concerns shared tunnels, if the operator uses them.
+    sharing: Option<Rng>,
     session: Option<SessionId>,
     sequence: u64,
     request: Option<Request>,
@@ -78,12 +81,13 @@ pub enum OperatorEvent {
 }
 
 impl Operator {
-    pub fn new(number: usize, seed: u64) -> Self {
+    pub fn new(number: usize, seed: u64, options: &Options) -> Self {
         Self {
             number,
             rng: Rng::of(seed, &format!("operator {number}")),
             uses_meshes: seed.is_multiple_of(3),
             uses_gateways: seed.is_multiple_of(2),
+            sharing: (!options.has_own_tunnels_only).then(|| Rng::of(seed, &format!("sharing {number}"))),
             session: None,
             sequence: 0,
             request: None,
@@ -240,6 +244,14 @@ impl World {
     }
 
     fn next_operation(&mut self, number: usize) -> Operation {
+        let operation = self.draw_operation(number);
+        let operator = &mut self.operators[number];
+        let networks = operator.known();
+        let Some(rng) = &mut operator.sharing else { return operation };
+        sharing::mix(rng, self.consensus.state(), &networks, operation)
+    }
+
+    fn draw_operation(&mut self, number: usize) -> Operation {
         let state = self.consensus.state().clone();
         let pools: Vec<Name> = state.pools().values().map(|pool| pool.name.clone()).collect();
         let operator = &mut self.operators[number];
@@ -279,7 +291,8 @@ impl World {
         let pool = pools.get(rng.index(pools.len())).cloned();
         let (Some(host), Some(pool)) = (host, pool) else { return Operation::OpenSession };
         let has_gateway = state.network_named(&network).is_some_and(|it| it.gateway.is_some());
-        if operator.uses_gateways && rng.chance(if has_gateway { 5 } else { 50 }) {
+        let is_member = state.network_named(&network).is_some_and(|it| it.trunk.is_some());
+        if operator.uses_gateways && rng.chance(if has_gateway || is_member { 5 } else { 50 }) {
             let vlan = u16::try_from(rng.below(6) + 1).ok();
             let gateway = Gateway { pool, bridge: SITE_BRIDGE.into(), vlan, allow_unencrypted: false };
             let gateway = Some(Some(gateway).filter(|_| !has_gateway));
@@ -385,6 +398,7 @@ fn create(rng: &mut Rng, name: Name, shape: Shape, pools: &[Name]) -> Operation 
         authentication: Default::default(),
         description: String::new(),
         gateway: None,
+        tunnels: None,
     })
 }
 

@@ -16,13 +16,16 @@ pub struct Options {
     /// Positions in the plan to keep; `None` for all.
     pub only: Option<Vec<usize>>,
     pub broken: Option<Breakage>,
+    /// Leaves out shared tunnels and their faults. No other random choice depends on them then.
+    pub has_own_tunnels_only: bool,
     /// Whether the trace's lines are kept.
     pub is_traced: bool,
 }
 
 impl Options {
     pub fn kinds(&self) -> Vec<FaultKind> {
-        self.faults.clone().unwrap_or_else(|| FaultKind::ALL.to_vec())
+        let kinds = self.faults.as_deref().unwrap_or(FaultKind::ALL).iter().copied();
+        kinds.filter(|kind| !(self.has_own_tunnels_only && kind.is_of_sharing())).collect()
     }
 }
 

@@ -1,6 +1,8 @@
 //! VMs start, send broadcasts, migrate and stop. Most are idle: they only answer, so they correct no switch.
 
-use asterism_model::{BfdState, NetworkId, ObservedBridge, ObservedGuest, RowUuid, Topology};
+use asterism_model::{
+    BfdState, NetworkId, ObservedBridge, ObservedGuest, RowUuid, Topology, trunk::is_trunk,
+};
 
 use super::{
     ethernet::{Frame, LOCAL, Mac, Switch, Vm},
@@ -16,7 +18,7 @@ fn port_name(mac: Mac) -> String {
 }
 
 impl World {
-    /// Starts or stops a VM on any bridge, also on one that the leader is about to delete.
+    /// Starts or stops a VM on any network's bridge, also on one that the leader is about to delete.
     pub fn start_or_stop_vm(&mut self) {
         if self.healing.is_some() {
             return;
@@ -24,7 +26,8 @@ impl World {
         let (machine, place) = (self.rng.vms.index(self.machines.len()), self.rng.vms.index(8));
         let starts = self.rng.vms.chance(60);
         let bridges = &self.machines[machine].db.rows.bridges;
-        let row = bridges.keys().cycle().nth(place).filter(|_| self.machines[machine].is_on());
+        let rows = bridges.iter().filter(|(_, it)| !it.network.is_some_and(is_trunk)).map(|(row, _)| row);
+        let row = rows.cycle().nth(place).filter(|_| self.machines[machine].is_on());
         match row {
             Some(&row) if starts => self.start_vm(machine, row),
             Some(&row) => self.edit_guests(machine, row, |bridge| {
@@ -82,7 +85,7 @@ impl World {
     }
 
     pub fn is_mesh(&self, network: NetworkId) -> bool {
-        self.consensus.state().topologies().get(&network).is_some_and(Topology::is_mesh)
+        self.consensus.state().topology(network).is_some_and(Topology::is_mesh)
     }
 
     pub fn has_gateway(&self, network: NetworkId) -> bool {
@@ -103,8 +106,9 @@ impl World {
         let machine = self.rng.frames.index(self.machines.len());
         let can_receive = machine != vm.machine && self.machines[machine].switches();
         let Some(to) = self.bridge_of(machine, network).filter(|_| can_receive) else { return };
+        let owner = self.consensus.state().owner_id(network);
         let has_failed = self.fabric.ends.iter().any(|((near, _), end)| {
-            (*near, end.network, end.reported) == (machine, network, BfdState::Down)
+            (*near, end.network, end.reported) == (machine, owner, BfdState::Down)
                 && end.peer.is_some_and(|(far, _)| far == vm.machine)
         });
         if !self.machines[vm.machine].switches() && !has_failed {

@@ -12,6 +12,7 @@ use asterism_model::{
     SettingsChange, Timestamp, TransportName, XapiAccess, XapiTrust,
 };
 use asterism_planner::Event;
+use asterism_testkit::host::Link;
 
 use super::{
     Breakage, Fault, Options, Rng, Tally, Time, Violation,
@@ -51,6 +52,8 @@ pub struct World {
     /// Faults that cut two machines off from one another.
     pub cut_links: BTreeMap<(usize, usize), BTreeSet<usize>>,
     pub fabric: Fabric,
+    /// The links between members and trunks, each with its machine.
+    pub links: Vec<(usize, Link)>,
     pub segments: BTreeMap<NetworkId, Segment>,
     /// How long the switches of hosts keep a learned address.
     pub ageing: Duration,
@@ -158,6 +161,7 @@ impl World {
             machines: Vec::new(),
             cut_links: BTreeMap::new(),
             fabric: Fabric::default(),
+            links: Vec::new(),
             segments: BTreeMap::new(),
             ageing,
             has_many_vms,
@@ -165,7 +169,7 @@ impl World {
             addresses: BTreeMap::new(),
             sides: Vec::new(),
             operators: (1..=rng.between(1, 3))
-                .map(|number| Operator::new(usize::try_from(number).unwrap_or(1) - 1, seed))
+                .map(|number| Operator::new(usize::try_from(number).unwrap_or(1) - 1, seed, options))
                 .collect(),
             sessions: BTreeMap::new(),
             pool_sessions: BTreeMap::new(),

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
     HostDiff, LinkEnd, NetworkId, ObservedHost, RowUuid, TrunkLink,
+    target::bridge_name,
     trunk::{member_end_name, tag_of, trunk_end_name},
 };
 
@@ -93,17 +94,19 @@ pub(super) fn apply_additions(
     if diff.add_trunk_links.is_empty() {
         return Ok(());
     }
-    let bridges: BTreeMap<_, _> =
-        rows.bridges.iter().filter_map(|(row, it)| Some((it.network?, (*row, &it.name)))).collect();
+    let bridges =
+        BTreeMap::from_iter(rows.bridges.iter().map(|(row, it)| ((it.network, it.name.clone()), *row)));
     for &(member, trunk) in &diff.add_trunk_links {
         let mut ends = Vec::new();
         for (network, name) in [(member, member_end_name(member)), (trunk, trunk_end_name(member))] {
-            let &(bridge, bridge_name) = bridges.get(&network).ok_or("a bridge to link is gone")?;
+            let bridge_name = bridge_name(network);
+            let bridge =
+                *bridges.get(&(Some(network), bridge_name.clone())).ok_or("a bridge to link is gone")?;
             if rows.trunk_links.contains_key(&member) || rows.foreign_names.contains(name.as_str()) {
                 return Err(format!("constraint violation: the name {name} is taken"));
             }
             let port = next_row(last_row);
-            ends.push(LinkEnd { bridge, bridge_name: bridge_name.clone(), port, name: name.into() });
+            ends.push(LinkEnd { bridge, bridge_name, port, name: name.into() });
         }
         rows.trunk_links.insert(member, TrunkLink { ends, trunk: Some(trunk) });
     }

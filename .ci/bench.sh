@@ -4,20 +4,23 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 sections=(planner vms cost waits failures moves scale networks kernel pools mesh gateway web
-    sites-controllers sites-pools)
+    sites-controllers sites-pools shared-{100,250,traffic,addresses,storms,conversions,kernel})
 page=docs/BENCHMARKS.md
 out=target/bench
 
 main() {
     [ $# -gt 0 ] || set -- "${sections[@]}"
-    local section status=0 chosen=()
+    local section part status=0 chosen=()
     for section in "$@"; do
-        if [ "$section" = sites ]; then chosen+=(sites-controllers sites-pools); else chosen+=("$section"); fi
+        case $section in
+            sites | shared) for part in "${sections[@]}"; do [[ $part != "$section"-* ]] || chosen+=("$part"); done ;;
+            *) chosen+=("$section") ;;
+        esac
     done
     set -- "${chosen[@]}"
     for section in "$@"; do
         [[ " ${sections[*]} " == *" $section "* ]] || {
-            echo "bench.sh: unknown section $section; expected one of: ${sections[*]} sites" >&2
+            echo "bench.sh: unknown section $section; expected one of: ${sections[*]} sites shared" >&2
             exit 2
         }
     done
@@ -37,8 +40,14 @@ measure() {
         cost) .ci/setup.sh etcd-server && cargo bench --profile dist --package asterismd --bench cost ;;
         waits) build && cargo bench --workspace --bench waits ;;
         failures | moves | scale) run_scenarios "$1" ;;
-        networks) .ci/setup.sh ovn-central ovn-host >&2 && compare_with_ovn in_laboratory ;;
-        kernel) .ci/setup.sh mmdebstrap genext2fs >&2 && compare_with_ovn chaos-tests/kernel/run.sh many strongswan ;;
+        networks) .ci/setup.sh ovn-central ovn-host >&2 && print_rows in_laboratory {1,20,100}:{ovn,stars,mesh} ;;
+        kernel) .ci/setup.sh mmdebstrap genext2fs >&2 && print_rows on_kernel {1,20,100}:{ovn,stars,mesh} ;;
+        shared-100) .ci/setup.sh ovn-central ovn-host >&2 && print_rows in_laboratory 100:{ovn,stars,shared} ;;
+        shared-250) .ci/setup.sh ovn-central ovn-host >&2 && print_rows in_laboratory 250:{ovn,shared} ;;
+        shared-kernel) .ci/setup.sh mmdebstrap genext2fs >&2 && print_rows on_kernel {1,100}:shared ;;
+        shared-traffic) measure_sharing traffic 60 ;;
+        shared-conversions) measure_sharing conversions 3 ;;
+        shared-addresses | shared-storms) measure_sharing "${1#shared-}" 1 ;;
         pools) measure_pools ;;
         mesh) compare_shapes ;;
         gateway) time_gateway_failures ;;
@@ -79,17 +88,23 @@ in_laboratory() {
     PATH=$ASTERISM_BIN_DIR:$PATH chaos-tests/lab/many-networks.sh "$2" "$1"
 }
 
-# compare_with_ovn COMMAND...: the command takes the number and the kind of networks, and prints a row.
-compare_with_ovn() {
+on_kernel() {
+    chaos-tests/kernel/run.sh many strongswan "$@"
+}
+
+# print_rows COMMAND NUMBER:KIND...: the command takes the number and the kind of networks, and prints a row.
+print_rows() {
     find_programs || return
-    local count kind status=0
+    local row status=0
     chaos-tests/lab/many-networks.sh
-    for count in 1 20 100; do
-        for kind in ovn stars mesh; do
-            "$@" $count $kind || status=1
-        done
+    for row in "${@:2}"; do
+        "$1" "${row%:*}" "${row#*:}" || status=1
     done
     return $status
+}
+
+measure_sharing() {
+    find_programs && "$ASTERISM_BIN_DIR/asterism-lab" sharing "$1" --rounds "${ROUNDS:-$2}"
 }
 
 measure_pools() {

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Measures what many networks cost on four laboratory hosts, with Asterism or with Debian's OVN, and prints a table row.
 #
-#   many-networks.sh stars|mesh|ovn NETWORKS    with asterism-lab on PATH
-#   many-networks.sh                            prints the table's header
+#   many-networks.sh stars|mesh|shared|ovn NETWORKS    with asterism-lab on PATH
+#   many-networks.sh                                   prints the table's header
 set -euo pipefail
 
 hosts=(1 2 3 4)
@@ -16,7 +16,10 @@ main() {
     fi
     kind=$1 count=${2:-}
     [[ $count =~ ^[1-9][0-9]*$ ]] || { echo "NETWORKS is \`$count\`: expected a number from 1" >&2; exit 2; }
-    [[ $kind =~ ^(stars|mesh|ovn)$ ]] || { echo "unknown kind \`$kind\`: expected stars, mesh or ovn" >&2; exit 2; }
+    [[ $kind =~ ^(stars|mesh|shared|ovn)$ ]] ||
+        { echo "unknown kind \`$kind\`: expected stars, mesh, shared or ovn" >&2; exit 2; }
+    setting=shape
+    [ "$kind" != shared ] || setting=tunnels
     work=$(mktemp -d)
     trap 'lab down >/dev/null 2>&1; jobs -p | xargs -r kill 2>/dev/null; rm -r "$work"' EXIT
     start_laboratory
@@ -95,7 +98,7 @@ create_in_asterism() {
     {
         echo networks:
         for network in $(seq "$count"); do
-            echo "- {name: n$network, shape: $kind, pools: {p1: {transport: storage, preferred_host: h1}}}"
+            echo "- {name: n$network, $setting: $kind, pools: {p1: {transport: storage, preferred_host: h1}}}"
         done
     } >"$work/networks.yaml"
     lab ctl -- apply -f "$work/networks.yaml" --wait verified --wait-timeout 120s >"$work/apply.log" 2>&1
@@ -116,6 +119,8 @@ add_vms() {
 add_network() {
     if [ "$kind" = ovn ]; then
         ovn-nbctl --wait=hv ls-add more
+    elif [ "$kind" = shared ]; then
+        lab ctl -- network create more --pool p1:storage,prefer=h1 --tunnels shared >/dev/null 2>&1
     else
         lab ctl -- network create more --pool p1:storage --shape "$kind" >/dev/null 2>&1
     fi
@@ -137,7 +142,7 @@ switches() {
 }
 
 measure() {
-    local processes before after memory rest adding death
+    local processes before after memory rest adding death node
     mapfile -t processes < <(switches $$)
     ticks() { awk '{ sum += $14 + $15 } END { print sum }' "${processes[@]/%//stat}"; }
     before=$(ticks)
@@ -147,7 +152,9 @@ measure() {
     rest=$(probe 3)
     { sleep 1; add_network; } &
     adding=$(probe 5)
-    wait $! || true
+    wait $! || adding=failed
+    # Shared tunnels must fail over by themselves.
+    [ "$kind" != shared ] || for node in 1 2 3; do lab kill "c$node" >/dev/null; done
     sleep 3
     { sleep 1; lab kill p1/h1 >/dev/null; } &
     death=$(probe 12)

@@ -21,6 +21,7 @@ mod daemon;
 mod error;
 mod fabric;
 pub mod files;
+pub mod frames;
 mod host;
 mod intruder;
 mod lab;

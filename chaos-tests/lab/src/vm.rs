@@ -175,7 +175,7 @@ impl Vm {
     }
 
     /// Name of its port on a bridge of a static pool.
-    fn port(&self) -> String {
+    pub fn port(&self) -> String {
         format!("vm-{}", self.spec.name)
     }
 

@@ -9,6 +9,7 @@ mod scale;
 mod scenario;
 mod server;
 mod shapes;
+mod sharing;
 mod site;
 mod up;
 mod upgrade;
@@ -95,6 +96,8 @@ enum Command {
     Scale(scale::Scale),
     /// Compare a mesh with stars: traffic, interruptions and CPU use
     Shapes(shapes::Shapes),
+    /// Compare shared tunnels with own ones: traffic, many addresses, storms and conversions
+    Sharing(sharing::Sharing),
     /// Measure controllers and pools at different sites, and check their promises
     Distance(distance::Distance),
     /// Run an internal command
@@ -121,6 +124,7 @@ pub(crate) fn run() -> Result<ExitCode> {
         Command::Upgrade(upgrade) => upgrade.run(),
         Command::Scale(scale) => scale.run(),
         Command::Shapes(shapes) => shapes.run(),
+        Command::Sharing(sharing) => sharing.run(),
         Command::Distance(distance) => distance.run(),
         Command::Internal(internal) => internal.run(),
         Command::Exec(exec) => exec.run(lab),

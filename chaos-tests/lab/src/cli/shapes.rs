@@ -77,7 +77,14 @@ impl KernelTraffic {
         let pair = |address| vec![Pair { from: from.clone(), to: to.clone(), address }];
         let case =
             Case { name: "leaves of two pools", pairs: self.addresses.into_iter().map(pair).collect() };
-        traffic::compare("kernel datapath, emulated", &[case], self.rounds, EMULATED_TRANSFER_TIME).map(print)
+        traffic::compare(
+            "kernel datapath, emulated",
+            traffic::NETWORKS,
+            &[case],
+            self.rounds,
+            EMULATED_TRANSFER_TIME,
+        )
+        .map(print)
     }
 }
 
@@ -88,7 +95,7 @@ fn parse_hosts(text: &str) -> Result<u8, &'static str> {
 }
 
 #[expect(clippy::print_stdout, reason = "this is the command's output")]
-fn print(table: String) -> ExitCode {
+pub(super) fn print(table: String) -> ExitCode {
     print!("{table}");
     ExitCode::SUCCESS
 }

@@ -4,7 +4,7 @@
 
 use std::{fmt, time::Duration};
 
-use asterism_model::{NetworkId, target::bridge_name};
+use asterism_model::{NetworkId, target::bridge_name, trunk::trunk_end_name};
 use serde_json::json;
 
 use crate::{
@@ -111,6 +111,14 @@ impl<'a> Vsctl<'a> {
             None => Ok(self.host.find("Bridge", json!([["name", "==", of_pool]]))?.into_values().next()),
             ours => Ok(ours),
         }
+    }
+
+    /// The id of the shared tunnels that a network is linked to on this host.
+    ///
+    /// # Errors
+    /// When the database does not answer.
+    pub fn trunk_of(&self, network: u32) -> Result<Option<u32>> {
+        rows::network_around(&self.host.database_socket(), &trunk_end_name(NetworkId(network)))
     }
 
     /// The fence in the root row; `None` if no leader has claimed the host.

@@ -9,7 +9,7 @@ use std::{
 
 use serde_json::Value;
 
-use super::{CLAIM_KEYS, FORGETTING_KEY, Row, RowSnapshot};
+use super::{CLAIM_KEYS, FORGETTING_KEYS, Row, RowSnapshot};
 use crate::address::HostName;
 
 /// What happened to one row.
@@ -69,7 +69,7 @@ impl RowChange {
     /// Whether the change only flushes the MACs learned on a port. Any host may need that when another
     /// returns.
     pub fn only_forgets(&self) -> bool {
-        self.differs_only_in("Port", "other_config", &[FORGETTING_KEY])
+        self.differs_only_in("Port", "other_config", FORGETTING_KEYS)
     }
 
     /// Whether only these keys of a map column differ.

@@ -31,8 +31,8 @@ pub const FENCE_KEY: &str = "asterism-fence";
 /// The keys that a claim writes: the fence, and the state that it is based on.
 const CLAIM_KEYS: &[&str] = &[FENCE_KEY, "asterism-state"];
 
-/// The key of `Port.other_config` that controllers change to flush the MACs learned on a port.
-const FORGETTING_KEY: &str = "qinq-ethtype";
+/// The keys of `Port.other_config` that controllers change to flush the MACs learned on a port.
+const FORGETTING_KEYS: &[&str] = &["qinq-ethtype", "priority-tags"];
 
 /// Key of `external_ids` that makes a row the controllers'; its value is the network's id.
 const NETWORK_KEY: &str = "asterism-network";
@@ -79,6 +79,16 @@ impl RowSnapshot {
         let interfaces = self.tables.get("Interface").into_iter().flat_map(BTreeMap::values);
         let ours = interfaces.filter(|row| pair(row, "external_ids", NETWORK_KEY) == Some(&number));
         ours.filter_map(|row| pair(row, "options", "remote_ip")?.parse().ok()).collect()
+    }
+
+    /// The tag of each network that has a link to shared tunnels.
+    pub fn link_tags(&self) -> BTreeMap<u32, u64> {
+        let ports = self.tables.get("Port").into_iter().flat_map(BTreeMap::values);
+        let tagging = ports.filter(|row| row.get("vlan_mode").is_some_and(|mode| mode == "dot1q-tunnel"));
+        let entry = |row: &Row| {
+            Some((pair(row, "external_ids", NETWORK_KEY)?.parse().ok()?, row.get("tag")?.as_u64()?))
+        };
+        tagging.filter_map(entry).collect()
     }
 
     /// Keeps only what the controllers do not own: removes their rows, and the root row's bridge list and
@@ -137,6 +147,16 @@ pub(crate) fn snapshot(host: HostName, socket: &Path) -> Result<RowSnapshot> {
 pub(crate) fn names(socket: &Path, table: &str, conditions: Value) -> Result<BTreeMap<String, String>> {
     let entry = |row: &Row| (text_of(&row["_uuid"]), row["name"].as_str().unwrap_or_default().to_owned());
     Ok(select(socket, table, conditions, &["_uuid", "name"])?.iter().map(entry).collect())
+}
+
+/// The network of the bridge that has this port.
+pub(crate) fn network_around(socket: &Path, port: &str) -> Result<Option<u32>> {
+    let Some((uuid, _)) = names(socket, "Port", json!([["name", "==", port]]))?.pop_first() else {
+        return Ok(None);
+    };
+    let bridges =
+        select(socket, "Bridge", json!([["ports", "includes", ["uuid", uuid]]]), &["external_ids"])?;
+    Ok(bridges.first().and_then(|bridge| pair(bridge, "external_ids", NETWORK_KEY)?.parse().ok()))
 }
 
 pub(crate) fn fence(socket: &Path) -> Result<Option<String>> {

@@ -64,8 +64,9 @@ impl Lab {
 
 /// Whether the host's tunnel to `peer` is an idle member of a bond.
 fn bypasses(host: &Host, peer: HostName, network: u32) -> Result<bool> {
+    let owner = host.vsctl().trunk_of(network)?.unwrap_or(network);
     let to_peer = json!(["options", "includes", ["map", [["remote_ip", peer.transport().to_string()]]]]);
-    let found = Vec::from_iter(host.find("Interface", json!([of_network(network), to_peer]))?);
+    let found = Vec::from_iter(host.find("Interface", json!([of_network(owner), to_peer]))?);
     let [(interface, member)] = &found[..] else { return Ok(false) };
     if host.active_members()?.contains(member) {
         return Ok(false);

@@ -10,7 +10,7 @@ use asterism_lab::{
 
 use super::{HOSTS, SHAPES, TIMEOUT, build_lab, create_both, samples::Samples, vm_name, wait_until_verified};
 
-const PROBE_INTERVAL: Duration = Duration::from_millis(10);
+pub(super) const PROBE_INTERVAL: Duration = Duration::from_millis(10);
 /// Loss-free time after which a network counts as recovered.
 const CALM: Duration = Duration::from_millis(500);
 
@@ -72,7 +72,7 @@ fn kill_root(lab: &mut Lab, samples: &mut Samples) -> Result<()> {
     Ok(lab.revive_host(root)?)
 }
 
-fn probe_during(
+pub(super) fn probe_during(
     lab: &mut Lab,
     plan: &ProbePlan,
     event: impl FnOnce(&mut Lab) -> asterism_lab::Result<()>,
@@ -85,6 +85,6 @@ fn probe_during(
     Ok(probe.report(start))
 }
 
-fn gap_ms(report: &ProbeReport) -> f64 {
+pub(super) fn gap_ms(report: &ProbeReport) -> f64 {
     report.longest_gap().as_secs_f64() * 1e3
 }

@@ -1,9 +1,10 @@
 //! Benchmarks that compare a mesh with stars. The shapes alternate on the same hosts, so that a change in the
-//! machine's speed affects both.
+//! machine's speed affects both. [`sharing`] compares shared tunnels with own ones, with the same tools.
 
 pub(crate) mod cost;
 pub(crate) mod interruptions;
 mod samples;
+pub(crate) mod sharing;
 pub(crate) mod traffic;
 
 use std::time::Duration;

@@ -19,7 +19,7 @@ use super::{HOSTS, TIMEOUT, build_lab, create_both, samples::Samples, vm_name};
 
 /// `control` is a second plain tunnel. Its ratio shows the error of the method.
 pub(crate) const NETWORKS: [&str; 4] = ["plain", "control", "mesh", "stars"];
-const TRANSFER_TIME: Duration = Duration::from_millis(100);
+pub(super) const TRANSFER_TIME: Duration = Duration::from_millis(100);
 const ROUND_TRIPS: usize = 50;
 const CHUNK_BYTES: usize = 1 << 16;
 
@@ -30,7 +30,7 @@ pub(crate) struct Pair {
     pub address: Ipv4Addr,
 }
 
-/// Pairs that send at the same time, for each of [`NETWORKS`].
+/// Pairs that send at the same time, for each of the compared networks.
 pub(crate) struct Case {
     pub name: &'static str,
     pub pairs: Vec<Vec<Pair>>,
@@ -51,23 +51,29 @@ pub(crate) fn measure(rounds: u16) -> Result<String> {
         pairs.iter().try_for_each(|pair| add_plain_tunnel(&mut lab, network, key, *pair))?;
     }
     let cases = [
-        case(&lab, "leaves of one pool", ["a", "b"], &within)?,
-        case(&lab, "leaves of two pools", ["c", "d"], &across[..1])?,
-        case(&lab, "four pairs at once", ["c", "d"], &across)?,
+        case(&lab, "leaves of one pool", ["a", "b", "mesh", "stars"], &within)?,
+        case(&lab, "leaves of two pools", ["c", "d", "mesh", "stars"], &across[..1])?,
+        case(&lab, "four pairs at once", ["c", "d", "mesh", "stars"], &across)?,
     ];
     lab.wait_until_steered("stars")?;
     // The controller takes no part in forwarding, and would compete for the CPUs.
     lab.controller_mut(1)?.kill()?;
-    compare("userspace datapath", &cases, rounds, TRANSFER_TIME)
+    compare("userspace datapath", NETWORKS, &cases, rounds, TRANSFER_TIME)
 }
 
-pub(crate) fn compare(title: &str, cases: &[Case], rounds: u16, transfer_time: Duration) -> Result<String> {
+pub(crate) fn compare(
+    title: &str,
+    networks: [&'static str; 4],
+    cases: &[Case],
+    rounds: u16,
+    transfer_time: Duration,
+) -> Result<String> {
     // A balanced Latin square: each network follows each other one equally often.
     const ORDERS: [[usize; 4]; 4] = [[0, 1, 3, 2], [1, 2, 0, 3], [2, 3, 1, 0], [3, 0, 2, 1]];
     let mut samples = Samples::default();
     for case in cases {
         for index in ORDERS.into_iter().cycle().take(rounds.into()).flatten() {
-            let (name, network) = (case.name, NETWORKS[index]);
+            let (name, network) = (case.name, networks[index]);
             let connections = case.pairs[index].iter().map(Connection::open).collect::<io::Result<Vec<_>>>();
             let connections =
                 connections.with_context(|| format!("connecting {name} in network {network}"))?;
@@ -77,7 +83,7 @@ pub(crate) fn compare(title: &str, cases: &[Case], rounds: u16, transfer_time: D
             samples.add(format!("{name}: Mbit/s"), network, total_mbit_per_s(&connections, transfer_time)?);
         }
     }
-    Ok(samples.ratios(&format!("{title}, {rounds} rounds"), &NETWORKS))
+    Ok(samples.ratios(&format!("{title}, {rounds} rounds"), &networks))
 }
 
 fn add_plain_tunnel(lab: &mut Lab, network: &str, key: u32, [one, other]: [HostName; 2]) -> Result<()> {
@@ -91,13 +97,17 @@ fn add_plain_tunnel(lab: &mut Lab, network: &str, key: u32, [one, other]: [HostN
     Ok(())
 }
 
-fn case(lab: &Lab, name: &'static str, [plain, control]: [&str; 2], hosts: &[[HostName; 2]]) -> Result<Case> {
+pub(super) fn case(
+    lab: &Lab,
+    name: &'static str,
+    networks: [&str; 4],
+    hosts: &[[HostName; 2]],
+) -> Result<Case> {
     let pair = |network, [from, to]: [HostName; 2]| -> Result<Pair> {
         let (from, to) = (lab.vm(&vm_name(network, from))?, lab.vm(&vm_name(network, to))?);
         Ok(Pair { from: from.netns().clone(), to: to.netns().clone(), address: to.address() })
     };
-    let pairs = [plain, control, "mesh", "stars"]
-        .map(|network| hosts.iter().map(|hosts| pair(network, *hosts)).collect());
+    let pairs = networks.map(|network| hosts.iter().map(|hosts| pair(network, *hosts)).collect());
     Ok(Case { name, pairs: pairs.into_iter().collect::<Result<_>>()? })
 }
 

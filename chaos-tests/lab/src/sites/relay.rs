@@ -12,12 +12,12 @@ use std::{
 };
 
 use nix::{
-    ifaddrs::getifaddrs,
     poll::{PollFd, PollFlags, ppoll},
-    sys::socket::{self, AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, sockopt},
+    sys::socket::{self, MsgFlags},
 };
 
 use super::{SITES_MAX, link::Direction};
+use crate::frames;
 use crate::{
     error::Result,
     worker::{Ending, Worker},
@@ -27,8 +27,6 @@ use crate::{
 const IDLE: Duration = Duration::from_millis(20);
 /// Frames that one port may send before the others have their turn.
 const BATCH: usize = 64;
-/// Holds the frames that arrive while the relay waits for a CPU.
-const SOCKET_BUFFER: usize = 4 << 20;
 
 #[derive(Debug)]
 pub(super) struct Relay {
@@ -79,16 +77,7 @@ impl Relay {
 impl Port {
     /// Opens an interface of the calling thread's namespace.
     pub fn open(interface: &str, site: u8, lane: usize) -> io::Result<Self> {
-        let mut own = getifaddrs()?.filter(|found| found.interface_name == interface);
-        let address = own.find_map(|found| found.address?.as_link_addr().copied());
-        let flags = SockFlag::SOCK_NONBLOCK | SockFlag::SOCK_CLOEXEC;
-        let socket = socket::socket(AddressFamily::Packet, SockType::Raw, flags, SockProtocol::EthAll)?;
-        socket::bind(socket.as_raw_fd(), &address.ok_or(io::ErrorKind::NotFound)?)?;
-        // Until it was bound, the socket received from all interfaces.
-        while socket::recv(socket.as_raw_fd(), &mut [0], MsgFlags::empty()).is_ok() {}
-        // Only the machine's root may exceed `rmem_max`.
-        socket::setsockopt(&socket, sockopt::RcvBufForce, &SOCKET_BUFFER)
-            .or_else(|_| socket::setsockopt(&socket, sockopt::RcvBuf, &SOCKET_BUFFER))?;
+        let socket = frames::open(interface)?;
         Ok(Self { site, lane, socket })
     }
 }

@@ -33,6 +33,7 @@ mod recovery;
 mod refusals;
 mod router;
 mod sentinels;
+mod shared;
 mod silent;
 mod sites;
 mod stage;

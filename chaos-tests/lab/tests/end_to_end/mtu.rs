@@ -5,7 +5,7 @@ use asterism_lab::{Lab, Result, Tool, VmSpec};
 use super::stage::{self, PATIENCE, end_to_end};
 
 /// More than any tunnel carries, so that the tunnel decides.
-const VM_MTU: u16 = 1600;
+pub(super) const VM_MTU: u16 = 1600;
 /// IPv4's header and ICMP's: what `ping -s` adds.
 const PING_HEADERS: u16 = 28;
 
@@ -33,7 +33,7 @@ fn the_largest_packet_over_each_encapsulation_is_the_mtu_that_the_network_is_giv
 }
 
 /// Whether one of a few pings of that size with "don't fragment" is answered.
-fn is_answered(lab: &Lab, from: &str, to: &str, size: u16) -> Result<bool> {
+pub(super) fn is_answered(lab: &Lab, from: &str, to: &str, size: u16) -> Result<bool> {
     let payload = (size - PING_HEADERS).to_string();
     let to = lab.vm(to)?.address().to_string();
     let output = Tool::new("ping")

@@ -29,7 +29,7 @@ fn count_tunnels(lab: &Lab, host: HostName, condition: &str) -> Result<usize> {
     Ok(lab.host(host)?.vsctl().run(&find)?.split_whitespace().count())
 }
 
-fn wait_for(what: &str, mut condition: impl FnMut() -> Result<bool>) -> Result<()> {
+pub(super) fn wait_for(what: &str, mut condition: impl FnMut() -> Result<bool>) -> Result<()> {
     wait::until(what, PATIENCE, || condition()?.then_some(()).ok_or_else(|| "not yet".to_owned()))
 }
 
@@ -48,7 +48,7 @@ fn assert_full_mesh(lab: &Lab) -> Result<()> {
 }
 
 /// Waits until a new broadcast of each VM has reached its whole network. Returns the counts since the start.
-fn count_broadcasts(broadcasters: &Broadcasters) -> Result<Received> {
+pub(super) fn count_broadcasts(broadcasters: &Broadcasters) -> Result<Received> {
     let first = broadcasters.tally().calls();
     wait_for("a broadcast of each VM reaches all others", || {
         let tally = broadcasters.tally();

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use asterism_api::v1::{self, Consistency, GetClusterStatusRequest, SaveSnapshotRequest, replica};
 use asterism_lab::{HostName, Result, probe::Probe, scenario::Broadcasters, wait};
-use asterism_model::{NetworkState, backup::Backup};
+use asterism_model::{NetworkState, backup::Backup, trunk::tag_of};
 use asterism_planner::Targets;
 
 use super::{nemesis, run_report::Waited, world::World};
@@ -162,7 +162,7 @@ fn is_steered(world: &World) -> Result<(), String> {
     Ok(())
 }
 
-/// Compares each host's tunnels with targets derived here from the state, independently of the controllers.
+/// Compares each host's tunnels and links with targets derived here, independently of the controllers.
 fn has_targets(world: &World) -> Result<(), String> {
     let state = read_state(world)?;
     has_acknowledged_networks(world, &state)?;
@@ -172,7 +172,13 @@ fn has_targets(world: &World) -> Result<(), String> {
         let name = asterism_api::convert::host(&state, host).name;
         let rows = name.parse::<HostName>().ok().and_then(|name| rows.get(&name));
         let rows = rows.ok_or_else(|| format!("{name} is in the state, and not in the laboratory"))?;
+        let (vsctl, mut tags) = (world.lab.host(rows.host)?.vsctl(), rows.link_tags());
         for (network, bridge) in targets.host(host.id).bridges {
+            let wanted = bridge.trunk.map(|trunk| (trunk.0, u64::from(tag_of(network)))).unzip();
+            let found = (vsctl.trunk_of(network.0)?, tags.remove(&network.0));
+            if wanted != found {
+                return Err(format!("{name} links {network} to trunk and tag {found:?}, and not {wanted:?}"));
+            }
             let tunnels = bridge.ports.values().flat_map(|port| &port.tunnels);
             let wanted: BTreeSet<String> = tunnels.map(|tunnel| tunnel.remote_ip.to_string()).collect();
             let found: BTreeSet<String> = rows.tunnels(network.0).iter().map(ToString::to_string).collect();
@@ -181,6 +187,9 @@ fn has_targets(world: &World) -> Result<(), String> {
                     "{name} has tunnels to {found:?} in {network}, and should have {wanted:?}"
                 ));
             }
+        }
+        if !tags.is_empty() {
+            return Err(format!("{name} has links of networks that are gone: {tags:?}"));
         }
     }
     Ok(())

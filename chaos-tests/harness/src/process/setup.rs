@@ -1,4 +1,4 @@
-//! Sets up the laboratory: controllers on FUSE disks, two private networks and a VM on each host.
+//! Sets up the laboratory: controllers on FUSE disks, three private networks and a VM on each host.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,7 +17,9 @@ use super::{
 pub(super) const MAIN: &str = "blue";
 /// A second network with the same addresses, to check isolation.
 pub(super) const OTHER: &str = "red";
-/// Number of VMs in the second network; enough to detect a leak.
+/// A third one, which always has shared tunnels and is never changed. The others may share them.
+pub(super) const BYSTANDER: &str = "teal";
+/// Number of VMs in the second and third network; enough to detect a leak.
 const OTHER_VMS: usize = 2;
 /// Number of spare controllers, if the laboratory has room.
 const SPARES: u8 = 3;
@@ -46,8 +48,11 @@ pub(super) fn build(options: &Options) -> Result<World> {
         lab.controller_mut(*node)?.start()?;
     }
     lab.bootstrap_cluster_of(&members)?;
-    for network in [MAIN, OTHER] {
-        lab.create_network(network, &Vec::from_iter(1..=options.pools), &["--wait", "verified"])?;
+    let main = if is_main_shared(options) { "shared" } else { "own" };
+    for (network, tunnels) in [(MAIN, main), (OTHER, "own"), (BYSTANDER, "shared")] {
+        // This MTU fits both kinds of tunnels.
+        let words = ["--tunnels", tunnels, "--mtu", "1446", "--wait", "verified"];
+        lab.create_network(network, &Vec::from_iter(1..=options.pools), &words)?;
     }
     if has_gateway(options) {
         add_gateway(&mut lab, options.pools)?;
@@ -69,6 +74,11 @@ pub(super) fn site(lab: &Lab) -> Site {
         hosts: lab.host_names(),
         network: MAIN.into(),
     }
+}
+
+/// In two thirds of the runs without a gateway.
+pub(super) fn is_main_shared(options: &Options) -> bool {
+    !has_gateway(options) && !options.seed.is_multiple_of(3)
 }
 
 fn mount_disks(lab: &mut Lab, controllers: u8) -> Result<BTreeMap<u8, Disk>> {
@@ -99,7 +109,7 @@ fn add_gateway(lab: &mut Lab, pool: u8) -> Result<()> {
 
 fn add_vms(lab: &mut Lab) -> Result<()> {
     let hosts = lab.host_names();
-    for (network, count) in [(MAIN, hosts.len()), (OTHER, OTHER_VMS)] {
+    for (network, count) in [(MAIN, hosts.len()), (OTHER, OTHER_VMS), (BYSTANDER, OTHER_VMS)] {
         let bridge = BridgeRef::OfNetwork(lab.network(network)?.id);
         // From both ends of the list, so that the other network's VMs are of several pools, too.
         let ends = hosts.iter().step_by((hosts.len() / count).max(1)).take(count);

@@ -41,6 +41,8 @@ pub(super) struct World {
     pub has_site_fault: bool,
     /// Number of requests to convert the second network.
     pub conversions: usize,
+    /// Whether it was asked to share tunnels, and no return to its own was acknowledged since.
+    pub may_share: bool,
     pub fault_windows: Vec<FaultWindow>,
     /// Controllers that lost data, and were not seen voting since. They count toward no quorum.
     pub rejoining: BTreeSet<u8>,
@@ -79,6 +81,7 @@ impl World {
             busy_hosts: BTreeSet::new(),
             has_site_fault: false,
             conversions: 0,
+            may_share: false,
             fault_windows: Vec::new(),
             rejoining: BTreeSet::new(),
             emptied: BTreeSet::new(),

@@ -96,6 +96,7 @@ pub const ALL: &[&Nemesis] = &[
     &sites::LOSSY,
     &sites::FLOOD,
     &requests::CONVERT,
+    &requests::SHARE,
     &pool::HANG,
     &pool::AWAY,
     &pool::MASTER,

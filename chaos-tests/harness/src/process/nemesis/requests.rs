@@ -23,15 +23,38 @@ pub(super) const CONVERT: Nemesis = Nemesis {
 fn convert(world: &mut World, _: &mut Rng) -> Result<Injected> {
     let shape = ["mesh", "stars"][world.conversions % 2];
     world.conversions += 1;
-    let what = format!("{OTHER} is converted to {shape}");
+    // With another shape, a network can't stay in its shared tunnels.
+    let effects = [Effect::Conversion].into_iter().chain(world.may_share.then_some(Effect::TunnelChange));
+    Ok(update(world, &format!("--shape {shape}"), format!("{OTHER} is converted to {shape}"), effects))
+}
+
+/// Converts the second network between own and shared tunnels, while other faults are active.
+pub(super) const SHARE: Nemesis = Nemesis {
+    name: "share",
+    about: "a network in use gets shared tunnels, or its own again",
+    weight: 5,
+    lasts_ms: (0, 0),
+    available: always,
+    inject: share,
+};
+
+fn share(world: &mut World, _: &mut Rng) -> Result<Injected> {
+    let mode = if world.may_share { "own" } else { "shared" };
+    let what = format!("{OTHER} gets {mode} tunnels");
+    let injected = update(world, &format!("--tunnels {mode}"), what, [Effect::TunnelChange]);
+    world.may_share = !world.may_share || matches!(injected, Injected::Indeterminate(_));
+    Ok(injected)
+}
+
+fn update(world: &World, options: &str, what: String, effects: impl IntoIterator<Item = Effect>) -> Injected {
     let from_ms = world.record.now_ms();
     let answer =
-        world.lab.ctl(&format!("network update {OTHER} --shape {shape} --wait committed --timeout 3s"));
-    world.record.passed(Effect::Conversion, from_ms);
-    Ok(match answer {
+        world.lab.ctl(&format!("network update {OTHER} {options} --yes --wait committed --timeout 3s"));
+    effects.into_iter().for_each(|effect| world.record.passed(effect, from_ms));
+    match answer {
         Ok(_) => Injected::passed(what),
         Err(error) => Injected::Indeterminate(Installed::passed(format!("{what}: {error}"))),
-    })
+    }
 }
 
 /// A backup is taken while operators write. Controllers take snapshots of their own every hundred entries in

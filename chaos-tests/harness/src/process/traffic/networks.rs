@@ -41,7 +41,11 @@ impl NetworkOperator {
             |transport: &String| v1::PoolAttachment { transport: transport.clone(), preferred_host: None };
         let pools = self.site.transports.iter();
         let pools = pools.map(|(pool, transport)| (pool.clone(), attachment(transport))).collect();
-        let network = v1::CreateNetwork { name: name.clone(), pools, ..v1::CreateNetwork::default() };
+        // The limits for gaps hold for four sets of tunnels, and the networks with VMs may have three.
+        let is_own = self.own.is_empty() && self.named % 2 == 1;
+        let tunnels = if is_own { v1::TunnelMode::Own } else { v1::TunnelMode::Shared }.into();
+        let network =
+            v1::CreateNetwork { name: name.clone(), pools, tunnels, ..v1::CreateNetwork::default() };
         let operation = Operation::CreateNetwork(network);
         match self.caller.write(format!("create {name}"), operation, &mut self.rng).await.0 {
             Written::Done { .. } => {

@@ -7,7 +7,7 @@ use asterism_lab::{OFFICE, Result, probe};
 use super::{Effect, Fault, Gap, Timeline};
 use crate::process::{
     oracle::{Evidence, delays},
-    setup::OTHER,
+    setup::{BYSTANDER, OTHER, is_main_shared},
     world::World,
 };
 
@@ -27,10 +27,12 @@ pub(in crate::process) fn timeline(world: &World, evidence: &Evidence<'_>) -> Re
     let gap = |gap: &probe::Gap| {
         let vms = [&gap.from, &gap.to].into_iter().filter(|name| *name != OFFICE);
         let from_ms = evidence.probed_from_ms + ms(gap.after);
+        let is_bystander = gap.from.starts_with(BYSTANDER);
         Ok(Gap {
             pair: format!("{} - {}", gap.from, gap.to),
             hosts: vms.map(|name| Ok(world.lab.vm(name)?.host())).collect::<Result<_>>()?,
-            is_main: !gap.from.starts_with(OTHER),
+            is_main: !gap.from.starts_with(OTHER) && !is_bystander,
+            is_bystander,
             from_ms,
             until_ms: from_ms + ms(gap.length),
         })
@@ -38,7 +40,8 @@ pub(in crate::process) fn timeline(world: &World, evidence: &Evidence<'_>) -> Re
     let mut gaps = evidence.gaps.iter().map(gap).collect::<Result<Vec<_>>>()?;
     gaps.sort_by_key(|gap| gap.from_ms);
     let gateway_pool = world.lab.office().map(|_| world.options.pools);
-    Ok(Timeline { hosts_per_pool: world.options.hosts, gateway_pool, faults, gaps })
+    let is_main_shared = is_main_shared(&world.options);
+    Ok(Timeline { hosts_per_pool: world.options.hosts, gateway_pool, is_main_shared, faults, gaps })
 }
 
 /// Merges what the monitor, the switches' logs and late probes show. A frozen host is no stall.

@@ -29,6 +29,8 @@ const GATEWAY_FAILOVER_MS: u64 = 700;
 const LOSSY_LINK_MS: u64 = 2_700;
 /// A BFD session goes down, and comes up again with one packet a second.
 const BFD_RESTART_MS: u64 = 2_500;
+/// An election, and the start of BFD on the new tunnels.
+const TUNNEL_CHANGE_MS: u64 = 3_000;
 /// A new leader waits 3 s for a host, an election takes 1 s, and the new tunnels 2 s.
 const REPAIR_MS: u64 = 6_000;
 /// The leader gives up on a host that no peer reports on, or whose new tunnels don't come up.
@@ -80,12 +82,18 @@ struct Case<'a> {
 
 impl<'a> Case<'a> {
     fn new(timeline: &Timeline, gap: &'a Gap) -> Self {
-        let is_of_other_network = |effect| match gap.is_main {
-            true => effect == Effect::Conversion,
-            false => matches!(effect, Effect::Move(_) | Effect::LinkDown(_)),
-        };
         let mut faults = timeline.faults.clone();
-        faults.retain(|fault| fault.from_ms <= gap.until_ms && !is_of_other_network(fault.effect));
+        faults.retain(|fault| fault.from_ms <= gap.until_ms);
+        if gap.is_main || gap.is_bystander {
+            faults.retain(|fault| !fault.effect.converts());
+        }
+        if !gap.is_main {
+            faults.retain(|fault| !matches!(fault.effect, Effect::LinkDown(_)));
+            let may_share = gap.is_bystander || faults.iter().any(|it| it.effect == Effect::TunnelChange);
+            if !(timeline.is_main_shared && may_share) {
+                faults.retain(|fault| !matches!(fault.effect, Effect::Move(_)));
+            }
+        }
         let gateway_pool = timeline.gateway_pool.filter(|_| gap.is_main);
         Self { gap, faults, gateway_pool, has_standbys: timeline.hosts_per_pool > 1 }
     }
@@ -140,6 +148,7 @@ impl<'a> Case<'a> {
                 (with_leader(FAILOVER_MS), "a gateway's root is moved")
             }
             Effect::Conversion => (with_leader(BFD_RESTART_MS), "a network is converted"),
+            Effect::TunnelChange => (with_leader(TUNNEL_CHANGE_MS), "a network changes its tunnels"),
             Effect::Stall => (fault.until_ms + BFD_RESTART_MS, "a switch gets no CPU"),
             Effect::SiteTransport if self.is_between_pools() => {
                 (self.recovered_at(fault), "the link between sites fails")
@@ -161,7 +170,7 @@ impl<'a> Case<'a> {
     fn failover(&self, failure: &Fault, start: u64) -> Limit {
         let is_in_pool = |pool| failure.effect.unfit_hosts().iter().any(|host| host.pool == pool);
         let affects_standby = |other: &&Fault| {
-            other.effect == Effect::Conversion
+            other.effect.converts()
                 || matches!(other.effect, Effect::Move(host) if is_in_pool(host.pool))
                 || other.effect.unfit_hosts().iter().any(|host| is_in_pool(host.pool))
         };
@@ -198,7 +207,8 @@ impl<'a> Case<'a> {
             | Effect::LinkDown(_)
             | Effect::Disabled(_)
             | Effect::Move(_)
-            | Effect::Conversion => self.postponed(fault.until_ms, noticed_at(fault) + REPAIR_MS, fault),
+            | Effect::Conversion
+            | Effect::TunnelChange => self.postponed(fault.until_ms, noticed_at(fault) + REPAIR_MS, fault),
         }
     }
 
@@ -214,9 +224,13 @@ impl<'a> Case<'a> {
                 Effect::XapiDown(pool) => cause.effect.unfit_hosts().iter().any(|host| host.pool == pool),
                 // These wait for their new tunnels.
                 Effect::PathCut(..) | Effect::SiteTransport => {
-                    matches!(cause.effect, Effect::Move(_) | Effect::Conversion)
+                    matches!(cause.effect, Effect::Move(_) | Effect::Conversion | Effect::TunnelChange)
                 }
-                Effect::LinkDown(_) | Effect::Disabled(_) | Effect::Move(_) | Effect::Conversion => false,
+                Effect::LinkDown(_)
+                | Effect::Disabled(_)
+                | Effect::Move(_)
+                | Effect::Conversion
+                | Effect::TunnelChange => false,
             };
             if blocks && fault.from_ms <= due && start <= noticed_at(fault) {
                 due = due.max(noticed_at(fault) + REPAIR_MS);
@@ -252,9 +266,12 @@ fn noticed_at(fault: &Fault) -> u64 {
         Effect::XapiDown(_) => XAPI_START_MS,
         // The tunnel that was cut, or those of a new standby, must come up.
         Effect::PathCut(..) | Effect::SiteTransport | Effect::Move(_) => BFD_RESTART_MS,
-        Effect::LinkDown(_) | Effect::Disabled(_) | Effect::Conversion | Effect::NoLeader | Effect::Stall => {
-            0
-        }
+        Effect::LinkDown(_)
+        | Effect::Disabled(_)
+        | Effect::Conversion
+        | Effect::TunnelChange
+        | Effect::NoLeader
+        | Effect::Stall => 0,
     };
     fault.until_ms + delay_ms
 }

@@ -14,8 +14,15 @@ type Faults<'a> = &'a [(Effect, u64, u64)];
 fn with_gap(faults: Faults, hosts: &[HostName], is_main: bool, gateway_pool: Option<u8>) -> Timeline {
     let faults =
         faults.iter().map(|&(effect, from_ms, until_ms)| Fault { effect, from_ms, until_ms }).collect();
-    let gap = Gap { pair: "a - b".into(), hosts: hosts.into(), is_main, from_ms: 20_000, until_ms: 80_000 };
-    Timeline { hosts_per_pool: 3, gateway_pool, faults, gaps: vec![gap] }
+    let gap = Gap {
+        pair: "a - b".into(),
+        hosts: hosts.into(),
+        is_main,
+        is_bystander: false,
+        from_ms: 20_000,
+        until_ms: 80_000,
+    };
+    Timeline { hosts_per_pool: 3, gateway_pool, is_main_shared: false, faults, gaps: vec![gap] }
 }
 
 fn limit(faults: Faults) -> u64 {
@@ -24,9 +31,16 @@ fn limit(faults: Faults) -> u64 {
 
 #[test]
 fn faults_of_the_control_plane_excuse_no_gap() {
-    for effect in
-        [NoLeader, SiteManagement, Unmanaged(OWN), XapiDown(1), Disabled(OWN), Move(ROOT), Conversion]
-    {
+    for effect in [
+        NoLeader,
+        SiteManagement,
+        Unmanaged(OWN),
+        XapiDown(1),
+        Disabled(OWN),
+        Move(ROOT),
+        Conversion,
+        TunnelChange,
+    ] {
         assert_eq!(limit(&[(effect, 19_000, 30_000)]), 250, "{effect:?}");
     }
 }
@@ -85,6 +99,22 @@ fn a_converted_network_is_judged_during_and_after_its_conversion() {
     let done = (Conversion, 1_000, 1_100);
     assert_eq!([limit(&[(Conversion, 19_000, 19_100)]), limit(&[done])], [2_500, 250]);
     assert_eq!(limit(&[done, (PathCut(OWN, PEER), 19_990, 24_000)]), 6_500);
+}
+
+#[test]
+fn networks_in_shared_tunnels_have_their_moves_in_common_but_not_their_conversions() {
+    let limits = |faults: Faults, is_main_shared| {
+        [false, true].map(|is_bystander| {
+            let mut timeline = Timeline { is_main_shared, ..with_gap(faults, &[OWN, PEER], false, None) };
+            timeline.gaps[0].is_bystander = is_bystander;
+            timeline.judge().0[0].limit_ms
+        })
+    };
+    let (joined, moved) = ((TunnelChange, 1_000, 1_100), (Move(STANDBY), 19_000, 19_010));
+    assert_eq!(limits(&[(TunnelChange, 19_000, 19_100)], true), [3_000, 250]);
+    assert_eq!(limits(&[moved, ROOT_DIES], true), [500, 6_000]);
+    assert_eq!(limits(&[joined, moved, ROOT_DIES], true), [6_000, 6_000]);
+    assert_eq!(limits(&[joined, moved, ROOT_DIES], false), [500, 500]);
 }
 
 #[test]

@@ -12,6 +12,9 @@ pub struct Timeline {
     pub hosts_per_pool: u8,
     /// The pool with the gateway of the main network.
     pub gateway_pool: Option<u8>,
+    /// Whether the main network has shared tunnels, so that its moves affect others.
+    #[serde(default)]
+    pub is_main_shared: bool,
     /// Ordered by their start.
     pub faults: Vec<Fault>,
     pub gaps: Vec<Gap>,
@@ -23,8 +26,11 @@ pub struct Gap {
     pub pair: String,
     /// The hosts of the VMs. The machine on the VLAN has none.
     pub hosts: Vec<HostName>,
-    /// Only the main network is moved and has a gateway. Only the other one is converted.
+    /// Only the main network is moved and has a gateway. Only the second one is converted.
     pub is_main: bool,
+    /// The third network always has shared tunnels.
+    #[serde(default)]
+    pub is_bystander: bool,
     pub from_ms: u64,
     pub until_ms: u64,
 }
@@ -59,6 +65,8 @@ pub enum Effect {
     Move(HostName),
     /// An operator requests another shape.
     Conversion,
+    /// A request of an operator moves a network into, out of or between shared tunnels.
+    TunnelChange,
     /// No controller without a fault leads a majority without faults.
     NoLeader,
     /// A monitor or a switch got no CPU time.
@@ -76,6 +84,11 @@ impl Fault {
 }
 
 impl Effect {
+    /// Whether the second network gets other tunnels.
+    pub fn converts(self) -> bool {
+        matches!(self, Self::Conversion | Self::TunnelChange)
+    }
+
     /// The hosts that can't hold a role meanwhile.
     pub fn unfit_hosts(self) -> Vec<HostName> {
         match self {
@@ -83,7 +96,7 @@ impl Effect {
             Self::PathCut(one, other) => vec![one, other],
             Self::Unmanaged(_) | Self::XapiDown(_) | Self::NoLeader => Vec::new(),
             Self::SiteTransport | Self::SiteManagement => Vec::new(),
-            Self::Move(_) | Self::Conversion | Self::Stall => Vec::new(),
+            Self::Move(_) | Self::Conversion | Self::TunnelChange | Self::Stall => Vec::new(),
         }
     }
 }
@@ -102,6 +115,7 @@ impl fmt::Display for Fault {
             Effect::XapiDown(pool) => write!(f, "the XAPI of p{pool} is down"),
             Effect::Move(host) => write!(f, "a move to {host} is requested"),
             Effect::Conversion => write!(f, "a conversion is requested"),
+            Effect::TunnelChange => write!(f, "other tunnels are requested"),
             Effect::NoLeader => write!(f, "no healthy leader"),
             Effect::Stall => write!(f, "this machine stalls"),
         }

@@ -94,8 +94,9 @@ e2e-kernel: build ## test plain and encrypted networks and gateways on the kerne
 	chaos-tests/kernel/run.sh gateway
 	chaos-tests/kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
 	chaos-tests/kernel/run.sh mesh $(or $(IKE),strongswan)
+	chaos-tests/kernel/run.sh shared $(or $(IKE),strongswan)
 
-bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner vms cost waits failures moves scale networks kernel pools mesh gateway web sites" selects
+bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner vms cost waits failures moves scale networks kernel pools mesh gateway web sites shared" selects
 	.ci/bench.sh $(ONLY)
 
 cost: setup ## compare three asterismd with three etcd: writes, reads, failover, memory (two minutes)

@@ -6,14 +6,15 @@
 #   run.sh gateway                                      a gateway to a VLAN: its failures, with and without a controller
 #   run.sh encrypted [strongswan|libreswan] [TIMES]     encrypted ones, on hosts with this IPsec daemon; gaps are measured so many times
 #   run.sh mesh [strongswan|libreswan]                  an encrypted mesh and a plain one, and their conversions
+#   run.sh shared [strongswan|libreswan]                encrypted networks in shared tunnels: tags of guests, a lost root, conversions
 #   run.sh shapes [strongswan|libreswan] [ROUNDS]       the benchmark of a mesh, stars and plain tunnels
-#   run.sh many strongswan NETWORKS stars|mesh|ovn      a row of the benchmark of many networks
+#   run.sh many strongswan NETWORKS KIND                a row of the benchmark of many networks: stars, mesh, shared or ovn
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 test=${1:-} ike=${2:-strongswan} times=${3:-1}
 case $test in
-    short | plain | gateway | encrypted | mesh | shapes | many) ;;
-    *) echo "run.sh: \`$test\` is not a test; expected short, plain, gateway, encrypted, mesh, shapes or many" >&2; exit 2 ;;
+    short | plain | gateway | encrypted | mesh | shared | shapes | many) ;;
+    *) echo "run.sh: \`$test\` is not a test; expected short, plain, gateway, encrypted, mesh, shared, shapes or many" >&2; exit 2 ;;
 esac
 case $ike in
     strongswan) suite=bookworm packages=(strongswan strongswan-swanctl libcharon-extra-plugins libstrongswan-standard-plugins) ;;

@@ -16,6 +16,16 @@ assert_no_clear_text() {
     [ "$clear" = 0 ] || { tcpdump -n -r underlay.pcap "udp port 4789 or proto gre" 2>/dev/null | head; echo "$clear packets in clear"; exit 1; }
 }
 
+# convert NETWORK VNI OPTIONS...
+convert() {
+    local network=$1 vni=$2 gap
+    shift 2
+    gap=$(gap_during 30 "$vni" a d asterctl network update "$network" "$@" --wait verified --wait-timeout 10m)
+    wait_for_all_pairs
+    assert_no_clear_text
+    report "$network $*: a gap of $gap ms"
+}
+
 no_secret_is_left() {
     local name rows
     for name in "${hosts[@]}"; do

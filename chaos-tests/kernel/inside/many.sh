@@ -7,6 +7,8 @@ exec 2>/tmp/errors
 . /share/networks.sh
 
 kind=$(cat /share/kind) count=$(cat /share/times)
+setting=shape
+[ "$kind" != shared ] || setting=tunnels
 hosts=(a b c d)
 declare -A pool=([a]=p1 [b]=p1 [c]=p1 [d]=p1)
 export OVN_RUNDIR=/tmp OVN_LOGDIR=/tmp
@@ -46,7 +48,7 @@ start_ovn() {
 }
 
 create_in_asterism() {
-    seq -f "- {name: n%g, shape: $kind, pools: {${pool[a]}: {transport: vm, preferred_host: a}}}" "$count" |
+    seq -f "- {name: n%g, $setting: $kind, pools: {${pool[a]}: {transport: vm, preferred_host: a}}}" "$count" |
         sed '1i networks:' | asterctl apply -f - --wait verified --wait-timeout 240s >&2
 }
 
@@ -75,6 +77,8 @@ add_vm() {
 add_network() {
     if [ "$kind" = ovn ]; then
         ovn-nbctl --wait=hv ls-add more
+    elif [ "$kind" = shared ]; then
+        asterctl network create more --pool p1:vm,prefer=a --tunnels shared >&2
     else
         asterctl network create more --pool p1:vm --shape "$kind" >&2
     fi
@@ -100,6 +104,9 @@ measure() {
     add_network &
     adding=$(probe 100)
     wait $! || true
+    # Shared tunnels must fail over by themselves.
+    # shellcheck disable=SC2154
+    [ "$kind" != shared ] || kill -KILL "${controller_pids[1]}"
     { sleep 2; ip link set to-a down; } &
     death=$(probe 200)
     printf '%-6s %8s %12s %10s %8s %14s %14s %12s\n' "$kind" "$count" "$1" \

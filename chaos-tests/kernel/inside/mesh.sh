@@ -39,16 +39,6 @@ main() {
     report "the encrypted mesh and its secrets are deleted"
 }
 
-# convert NETWORK VNI OPTIONS...
-convert() {
-    local network=$1 vni=$2 gap
-    shift 2
-    gap=$(gap_during 30 "$vni" a d asterctl network update "$network" "$@" --wait verified --wait-timeout 10m)
-    wait_for_all_pairs
-    assert_no_clear_text
-    report "$network $*: a gap of $gap ms"
-}
-
 every_pair_has_sent_esp() {
     local from to
     for from in 1 2 3; do

@@ -1,6 +1,7 @@
 # Shared test setup: a cluster outside the hosts, networks over two pools of two hosts, and VMs that ping each other.
 #
-# A test defines `networks` as NAME VNI OPTIONS entries. VNIs start at 101, in creation order.
+# A test defines `networks` as NAME VNI OPTIONS entries. VNIs start at 101, in creation order. With shared tunnels,
+# that number only names the VMs and their subnet.
 
 # Failures are reported here, even from a command whose output is discarded.
 exec 3>&1
@@ -66,8 +67,9 @@ create_networks() {
     local network name vni options
     for network in "${networks[@]}"; do
         read -r name vni options <<<"$network"
+        [[ $options = *"--tunnels shared"* ]] || options+=" --vni $vni"
         # shellcheck disable=SC2086
-        asterctl network create "$name" --vni "$vni" "${common_options[@]}" $options --wait committed >/dev/null
+        asterctl network create "$name" "${common_options[@]}" $options --wait committed >/dev/null
     done
 }
 

@@ -1,5 +1,5 @@
 //! Chooses the sentinels: of all tunnels that take the same route between two hosts, that of the oldest star
-//! network with normal detection.
+//! network with normal detection. Trunks come first, so that they need no leader to fail over.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,8 @@ pub(super) type Sentinels = BTreeSet<(HostId, HostId, NetworkId)>;
 
 pub(super) fn choose(members: &Participants<'_>) -> Sentinels {
     let (mut sentinels, mut routes, mut known_heads) = (Sentinels::new(), BTreeSet::new(), BTreeSet::new());
-    for network in members.state().tunnel_owners().filter(|it| it.detection == Detection::Normal) {
+    let owners = members.state().trunks().values().chain(members.state().networks().values());
+    for network in owners.filter(|it| it.detection == Detection::Normal) {
         let Some(fabric) = Fabric::of(members, network) else { continue };
         let mut add_uplinks = |host: &Host| {
             for peer in fabric.uplinks(host).into_iter().filter_map(|peer| members.get(peer)) {

@@ -137,6 +137,8 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
             .into_iter()
             .collect::<BTreeSet<_>>(),
         site_bridges: ["xenbr0", "xapi1"].map(site).into(),
+        trunk_links: Default::default(),
+        qinq: Default::default(),
         vlan_ports: BTreeMap::new(),
     }
 }

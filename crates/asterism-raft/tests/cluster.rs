@@ -373,5 +373,6 @@ fn create_network(name: &str) -> Operation {
         authentication: Default::default(),
         description: String::new(),
         gateway: None,
+        tunnels: None,
     })
 }

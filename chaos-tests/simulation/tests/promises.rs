@@ -36,8 +36,8 @@ fn assert_kept_with_few_vms(seed: u64, plan: Vec<Fault>) {
 #[test]
 fn these_seeds_keep_every_promise_and_every_fault_happens() {
     let mut tally = Tally::default();
-    // The last two have rare faults that the others lack.
-    for seed in (1..=30).chain([49, 79]) {
+    // The last four have rare faults that the others lack.
+    for seed in (1..=28).chain([32, 47, 48, 62]) {
         let report = run(seed, &Options::default());
         assert_kept(&report);
         tally.merge(&report.tally);
@@ -163,6 +163,12 @@ fn seeds_with_sites_that_failed_once_keep_every_promise() {
     for seed in [1798707416961962, 1798708088837345, 1798710608448344] {
         assert_kept(&run(seed, &own_tunnels()));
     }
+}
+
+/// A network leaves the trunk that it began, and is deleted and restored. A frozen host keeps that trunk.
+#[test]
+fn a_restored_network_does_not_get_the_vni_of_its_former_trunk() {
+    assert_kept(&run(453, &Options::default()));
 }
 
 #[test]

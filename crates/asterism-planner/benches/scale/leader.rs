@@ -9,7 +9,8 @@ use std::{
 };
 
 use asterism_model::{
-    BfdState, Fence, HostDiff, HostId, NetworkState, ObservedHost, Operation, Resilience, target::tunnel_peer,
+    BfdState, Fence, HostDiff, HostId, NetworkState, ObservedHost, Operation, Resilience, TunnelMode,
+    target::tunnel_peer,
 };
 use asterism_planner::{
     Action, Event, Reconciler, Settings, Targets, Tick, diff, reconciler::ProposalOutcome,
@@ -22,16 +23,20 @@ use crate::{ms, setup};
 const HORIZON: Duration = Duration::from_secs(20);
 const RUNS: usize = 9;
 
-pub fn report(sizes: &[(usize, usize)], resilience: Resilience) {
+pub fn report(sizes: &[(usize, usize)], resilience: Resilience, tunnels: TunnelMode) {
     println!(
-        "\nthe reconciler's own time, {resilience} networks (ms, median of {RUNS} runs; worst: of one event)"
+        "\nthe reconciler's own time, {resilience} networks with {tunnels} tunnels \
+         (ms, median of {RUNS} runs; worst: of one event)"
     );
     println!(
         "{:>8} {:>6} | {:>9} {:>7} {:>7} | {:>9} {:>7} {:>7} {:>7} {:>7}",
         "networks", "hosts", "take over", "worst", "events", "one dies", "worst", "events", "trans.", "rows"
     );
     for (networks, hosts) in sizes {
-        let state = setup::settled(*networks, *hosts, resilience);
+        let state = match tunnels {
+            TunnelMode::Own => setup::settled(*networks, *hosts, resilience),
+            TunnelMode::Shared => setup::settled_shared(*networks, *hosts, resilience),
+        };
         let (taken, died): (Vec<_>, Vec<_>) = (0..RUNS).map(|_| take_over_and_kill(state.clone())).unzip();
         let (taken, died) = (Tally::median(taken), Tally::median(died));
         println!(
@@ -227,7 +232,8 @@ fn hosts_at_target(state: &NetworkState) -> BTreeMap<HostId, FakeHost> {
 
 fn with_bfd(rows: &ObservedHost, dead: Option<HostId>) -> ObservedHost {
     let mut rows = rows.clone();
-    for port in rows.bridges.values_mut().flat_map(|bridge| bridge.ports.values_mut()) {
+    let bridges = rows.bridges.values_mut().filter(|bridge| !bridge.ports.is_empty());
+    for port in bridges.flat_map(|bridge| bridge.ports.values_mut()) {
         let Some(network) = port.network else { continue };
         for interface in port.interfaces.values_mut() {
             let peer = tunnel_peer(network, &interface.name);

@@ -3,7 +3,7 @@
 //! Prints tables of medians over several runs, and asserts nothing. Every network spans all 16 pools, which
 //! is the worst case.
 //!
-//! Arguments select tables and resiliences: `-- leader dual` prints one table.
+//! Arguments select tables and resiliences: `-- shared dual` prints one table.
 
 // A benchmark prints its results.
 #![allow(clippy::print_stdout, clippy::unwrap_used)]
@@ -17,14 +17,15 @@ mod vms;
 
 use std::time::{Duration, Instant};
 
-use asterism_model::Resilience;
+use asterism_model::{Resilience, TunnelMode};
 
 fn main() {
     // Only `cargo bench` passes this. Without it, a short run shows that the benchmark works.
     if std::env::args().all(|word| word != "--bench") {
         memory::report();
         vms::report();
-        leader::report(&[(10, 64)], Resilience::Dual);
+        leader::report(&[(10, 64)], Resilience::Dual, TunnelMode::Own);
+        leader::report(&[(10, 64)], Resilience::Dual, TunnelMode::Shared);
         return plans::report_shapes(10);
     }
     // Cargo adds options of its own.
@@ -33,7 +34,8 @@ fn main() {
         let mut of_them = words.iter().filter(|word| all.contains(&word.as_str())).peekable();
         of_them.peek().is_none() || of_them.any(|word| word == name)
     };
-    let has_table = |name: &str| is_wanted(name, &["memory", "plans", "death", "leader", "vms", "shapes"]);
+    let has_table =
+        |name: &str| is_wanted(name, &["memory", "plans", "death", "leader", "shared", "vms", "shapes"]);
     // Runs first, before the allocator has freed memory to reuse.
     if has_table("memory") {
         memory::report();
@@ -51,7 +53,10 @@ fn main() {
             death::report(resilience);
         }
         if has_table("leader") {
-            leader::report(&[(10, 512), (100, 512), (100, 64), (1000, 64)], resilience);
+            leader::report(&[(10, 512), (100, 512), (100, 64), (1000, 64)], resilience, TunnelMode::Own);
+        }
+        if has_table("leader") || has_table("shared") {
+            leader::report(&[(100, 64), (1000, 64)], resilience, TunnelMode::Shared);
         }
     }
     if has_table("shapes") {

@@ -34,12 +34,16 @@ pub fn hosts(count: usize) -> NetworkState {
 pub fn add_networks(state: &mut NetworkState, count: usize, shape: Shape, resilience: Resilience) {
     let pools: String = (0..POOLS).map(|pool| format!(" p{pool}")).collect();
     if shape == Shape::Mesh {
-        commit(state, Operation::RaiseLevel { level: FeatureLevel::HIGHEST });
-        commit(state, Operation::SetBfdSecret { secret: asterism_model::BfdSecret([7; 16]) });
+        raise_level(state);
     }
     for number in 0..count {
         run(state, &format!("network n{number}{pools} shape={shape} resilience={resilience}"));
     }
+}
+
+fn raise_level(state: &mut NetworkState) {
+    commit(state, Operation::RaiseLevel { level: FeatureLevel::HIGHEST });
+    commit(state, Operation::SetBfdSecret { secret: asterism_model::BfdSecret([7; 16]) });
 }
 
 /// Applies a line of script without the test kit's checks, which are too slow for large states.
@@ -55,7 +59,18 @@ pub fn adopt(state: &mut NetworkState, plan: &Plan) {
 
 /// Networks over hosts, with all choices made.
 pub fn settled(networks: usize, host_count: usize, resilience: Resilience) -> NetworkState {
+    settle(hosts(host_count), networks, resilience)
+}
+
+/// The same, with one set of tunnels for all networks.
+pub fn settled_shared(networks: usize, host_count: usize, resilience: Resilience) -> NetworkState {
     let mut state = hosts(host_count);
+    raise_level(&mut state);
+    run(&mut state, "settings default-tunnels=shared");
+    settle(state, networks, resilience)
+}
+
+fn settle(mut state: NetworkState, networks: usize, resilience: Resilience) -> NetworkState {
     add_networks(&mut state, networks, Shape::Stars, resilience);
     let choices = plan(&state, &all_able(&state), &HealthTimeouts::default(), NOW);
     adopt(&mut state, &choices);
@@ -68,7 +83,7 @@ pub fn all_able(state: &NetworkState) -> Evidence {
     let since = Tick(0);
     let hosts = state.hosts().values().map(|host| {
         let mut evidence = HostEvidence::new(SessionEvidence::Up { since });
-        for network in state.networks().keys() {
+        for network in state.topologies().keys() {
             let peers = targets.peers(host, *network).into_iter();
             evidence.paths.extend(peers.map(|peer| (peer, Path::Up { since })));
         }

@@ -85,7 +85,9 @@ proptest! {
     #[test]
     fn a_difference_in_parts_is_the_whole((wanted, rows) in target_and_rows(), odd in any::<bool>()) {
         let whole = diff(&wanted, &rows);
-        let is_odd = |network: &NetworkId| (network.0 % 2 == 1) == odd;
+        // A new link needs the bridge of its trunk, so both are in one part.
+        let owner = |network: &NetworkId| wanted.bridges.get(network).and_then(|it| it.trunk).unwrap_or(*network);
+        let is_odd = |network: &NetworkId| (owner(network).0 % 2 == 1) == odd;
         let keys = rows.bridges.values().filter_map(|bridge| bridge.network);
         let networks: BTreeSet<NetworkId> = wanted.bridges.keys().copied().chain(keys).collect();
         let mut rest = whole.diff.clone();
@@ -104,6 +106,7 @@ proptest! {
             take(&mut rest.add_bridges, &found.diff.add_bridges);
             take(&mut rest.remove_bridges, &found.diff.remove_bridges);
             take(&mut rest.add_ports, &found.diff.add_ports);
+            take(&mut rest.add_trunk_links, &found.diff.add_trunk_links);
             take(&mut rest.remove_ports, &found.diff.remove_ports);
             take(&mut rest.change_bridges, &found.diff.change_bridges);
             take(&mut rest.change_ports, &found.diff.change_ports);

@@ -63,6 +63,7 @@ enum Verb {
     MovePoolCenter,
     Bonds,
     Gateway,
+    Share,
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -87,6 +88,7 @@ fn step() -> impl Strategy<Value = Step> {
         4 => Just(Verb::MovePoolCenter),
         1 => Just(Verb::Bonds),
         5 => Just(Verb::Gateway),
+        4 => Just(Verb::Share),
     ];
     let place = || any::<u8>().prop_map(usize::from);
     prop_oneof![
@@ -120,7 +122,7 @@ fn pools() -> impl Strategy<Value = Vec<usize>> {
 }
 
 fn world(pools: &[usize], resilience: Resilience) -> World {
-    let mut script = "level 4\n".to_owned();
+    let mut script = "level 5\n".to_owned();
     for (pool, hosts) in pools.iter().enumerate() {
         script.push_str(&format!("pool p{pool}\n"));
         for host in 0..*hosts {
@@ -209,7 +211,7 @@ fn choose(world: &mut World, dice: &[u8]) {
     let mut dice = dice.iter().copied().map(usize::from).cycle();
     let mut roll = move || dice.next().unwrap_or(0);
     let mut changes = std::collections::BTreeMap::new();
-    for network in state.networks().values() {
+    for network in state.tunnel_owners() {
         let Some(topology) = state.topologies().get(&network.id) else { continue };
         let mut stars = std::collections::BTreeMap::new();
         for pool in network.pools.keys() {
@@ -309,6 +311,8 @@ impl Verb {
             Self::MovePoolCenter => format!("move-pool {} {}", network?, pool?),
             Self::Gateway if one.is_multiple_of(4) => format!("update {} gateway=-", network?),
             Self::Gateway => format!("update {} gateway={}:site:{} prefer=-", network?, pool?, other + 1),
+            Self::Share if one.is_multiple_of(3) => format!("update {} tunnels=own", network?),
+            Self::Share => format!("update {} tunnels=shared mtu=1400", network?),
             Self::Bonds => {
                 let id = pick(state.hosts().keys().copied().collect::<Vec<_>>(), one)?;
                 format!("uplinks {id} {}", if other.is_multiple_of(2) { "one" } else { "several" })

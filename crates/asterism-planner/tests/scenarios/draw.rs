@@ -7,7 +7,8 @@
 //!                                           ~~ of its standby alone
 //! p1/a +br +b +^p2/d -c ~^e !f ~g(drained)  the tunnels of one host, named by their peers: + new, - gone, ~ changed in
 //!                                           place, ! removed and added again, ? learned MAC addresses flushed;
-//!                                           ^ leads toward the root; br is the bridge
+//!                                           ^ leads toward the root; br is the bridge, link its link to
+//!                                           a trunk; [n1] is the trunk whose oldest member is n1
 //! p1/b goes by c, no longer by a            another member of its bond is in use
 //! 5 transactions, 9 rows, 6 claims, 0.5s    the time is that of the last write or election, since the verb
 //! report: ..  waits: ..  n1: whole ..       findings, pending waits, and which running hosts are connected
@@ -18,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use asterism_model::{
     DrainExtent, EventKind, HostId, Mode, Name, NetworkId, NetworkState, RowUuid, Topology,
     target::{carrier_network, is_carrier_network, tunnel_peer},
+    trunk::is_trunk,
 };
 use asterism_planner::{Phase, Targets, Tick, check, diff, target};
 use asterism_testkit::host::FakeHost;
@@ -41,6 +43,7 @@ pub struct Snapshot {
 #[derive(Default, Clone, PartialEq, Eq)]
 struct Rows {
     bridge: Option<RowUuid>,
+    link: Option<RowUuid>,
     /// By peer.
     tunnels: BTreeMap<HostId, Tunnel>,
 }
@@ -60,8 +63,12 @@ impl Snapshot {
     pub fn of(stage: &Stage) -> Self {
         let world = &stage.world;
         let mut names: BTreeMap<NetworkId, String> = BTreeMap::new();
-        for network in world.log.iter().flat_map(|state| state.networks().values()) {
-            names.insert(network.id, network.name.to_string());
+        for network in world.log.iter().flat_map(|state| state.networks_and_trunks()) {
+            let name = &network.name;
+            names.insert(
+                network.id,
+                if is_trunk(network.id) { format!("[{name}]") } else { name.to_string() },
+            );
             if network.is_encrypted {
                 let carriers = carrier_network(network.encapsulation, 0);
                 names.insert(carriers, format!("{} carriers", network.encapsulation));
@@ -86,6 +93,9 @@ impl Snapshot {
 
 fn rows(host: &FakeHost) -> BTreeMap<NetworkId, Rows> {
     let mut all: BTreeMap<NetworkId, Rows> = BTreeMap::new();
+    for link in host.links() {
+        all.entry(link.member).or_default().link = Some(link.trunk_end);
+    }
     for (uuid, bridge) in &host.rows.bridges {
         if let Some(network) = bridge.network {
             all.entry(network).or_default().bridge = Some(*uuid);
@@ -114,8 +124,7 @@ pub fn lines(stage: &Stage, before: &Snapshot, activity: &Activity, start: Tick)
     let mut lines = elections(state, stage.drawn_event);
     lines.extend(
         state
-            .networks()
-            .values()
+            .tunnel_owners()
             .filter_map(|network| motion(stage, network.name.as_str(), state.topologies().get(&network.id)?)),
     );
     lines.extend(fill(host_cells(stage, before, &after)));
@@ -268,11 +277,13 @@ fn host_cells(stage: &Stage, before: &Snapshot, after: &Snapshot) -> Vec<String>
 
 fn changes(stage: &Stage, host: HostId, before: &Rows, after: &Rows) -> Vec<String> {
     let mut changes = Vec::new();
-    match (before.bridge, after.bridge) {
-        (None, Some(_)) => changes.push("+br".to_owned()),
-        (Some(_), None) => changes.push("-br".to_owned()),
-        (Some(one), Some(other)) if one != other => changes.push("!br".to_owned()),
-        (None, None) | (Some(_), Some(_)) => {}
+    for (name, rows) in [("br", (before.bridge, after.bridge)), ("link", (before.link, after.link))] {
+        match rows {
+            (None, Some(_)) => changes.push(format!("+{name}")),
+            (Some(_), None) => changes.push(format!("-{name}")),
+            (Some(one), Some(other)) if one != other => changes.push(format!("!{name}")),
+            (None, None) | (Some(_), Some(_)) => {}
+        }
     }
     let peers: BTreeSet<HostId> = before.tunnels.keys().chain(after.tunnels.keys()).copied().collect();
     for peer in peers {
@@ -362,7 +373,7 @@ fn waits(stage: &Stage) -> Vec<String> {
     let findings = reconciler.findings().iter();
     let mut lines: Vec<String> = findings
         .map(|finding| {
-            let network = state.networks().get(&finding.network()).map(|network| network.name.to_string());
+            let network = state.network_or_trunk(finding.network()).map(|network| network.name.to_string());
             format!("report: {}: {}", network.unwrap_or_default(), finding.describe(state))
         })
         .collect();

@@ -36,8 +36,8 @@ scenarios! {
     host_rebooted_empty host_removed leader_change leader_change_in_a_move leader_change_with_a_dead_leaf
     lost_changes lost_changes_accepted lost_leaders management_cut name_conflict network_deleted no_able_host
     no_able_host_left pool_center_dies pool_of_two port_name_conflict preferred_pool preferred_returns
-    read_only root_dies root_dies_at_once single_dual_single single_moves star_center_dies transport_cut
-    transport_cut_of_a_leaf
+    read_only root_dies root_dies_at_once shared_center_dies shared_conversion single_dual_single single_moves
+    star_center_dies transport_cut transport_cut_of_a_leaf
 }
 
 #[test]

@@ -382,12 +382,15 @@ pub struct DeletedNetwork {
     pub wiring: Wiring,
     #[serde(default, skip_serializing_if = "is_default")]
     pub temporary_vni: Option<Vni>,
+    /// See [`crate::PrivateNetwork::vni_number`].
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub vni_number: Option<NetworkId>,
 }
 
 impl DeletedNetwork {
     /// A network that was not being converted.
     pub(crate) fn new(spec: NetworkSpec, identity: NetworkIdentity) -> Self {
-        Self { wiring: Wiring::of(spec.shape), temporary_vni: None, spec, identity }
+        Self { wiring: Wiring::of(spec.shape), temporary_vni: None, vni_number: None, spec, identity }
     }
 }
 

@@ -19,7 +19,7 @@ use crate::{
 pub const TAG_OVERHEAD: u16 = 4;
 /// How many addresses a trunk's bridge learns for all its members. Other bridges learn 8,192.
 pub const MAC_TABLE_SIZE: u32 = 65_536;
-/// `z0000` in base 36. The ids of networks are below it.
+/// `z0000` in base 36. The ids of networks are below it. VNIs follow ids, so trunks have other VNIs too.
 pub(crate) const FIRST_ID: u32 = 35 * 36_u32.pow(4);
 
 /// Whether a network has tunnels of its own.
@@ -83,14 +83,31 @@ pub(crate) fn block_of(network: NetworkId) -> u32 {
     network.0.saturating_sub(1) / u32::from(*TAGS.end())
 }
 
-/// The end of a network's link in its own bridge.
-pub fn member_end_name(network: NetworkId) -> CompactString {
-    "am".chars().chain(base36(network.0)).collect()
+/// The bridge that an end of a link is in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Side {
+    Member,
+    Trunk,
 }
 
-/// The end of a network's link in the trunk's bridge.
-pub fn trunk_end_name(network: NetworkId) -> CompactString {
-    "aq".chars().chain(base36(network.0)).collect()
+impl Side {
+    pub const BOTH: [Self; 2] = [Self::Member, Self::Trunk];
+
+    /// The name of this end. Both names change with the trunk: if a patch port stays while its peer moves to
+    /// another bridge, Open vSwitch often leaves the two unconnected.
+    pub fn name(self, member: NetworkId, trunk: NetworkId) -> CompactString {
+        self.prefix(member).chain(base36(trunk.0)).collect()
+    }
+
+    /// Whether this end of a link to any trunk has that name.
+    pub fn is_named(self, member: NetworkId, name: &str) -> bool {
+        name.starts_with(CompactString::from_iter(self.prefix(member)).as_str())
+    }
+
+    fn prefix(self, member: NetworkId) -> impl Iterator<Item = char> {
+        let letters = if self == Self::Member { "am" } else { "aq" };
+        letters.chars().chain(base36(member.0)).chain(['-'])
+    }
 }
 
 impl PrivateNetwork {

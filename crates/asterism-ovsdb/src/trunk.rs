@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use asterism_model::{
-    LinkEnd, NetworkId, Qinq, TrunkLink,
+    LinkEnd, NetworkId, Qinq, RowUuid, TrunkLink,
     target::bridge_name,
-    trunk::{is_trunk, member_end_name, tag_of, trunk_end_name},
+    trunk::{Side, is_trunk, tag_of},
 };
 
 use crate::{
@@ -29,44 +29,53 @@ pub(crate) fn qinq(root: &Row, schema: &Schema) -> Qinq {
     }
 }
 
+/// A port and its bridge.
+type End<'a> = [(RowUuid, &'a Row); 2];
+
 pub(crate) fn trunk_links(replica: &Replica) -> BTreeMap<NetworkId, TrunkLink> {
-    let mut found: BTreeMap<NetworkId, (TrunkLink, bool)> = BTreeMap::new();
-    for (uuid, bridge) in replica.rows(Table::Bridge) {
-        for (port, row) in replica.referred(bridge, "ports", Table::Port) {
-            let Some(member) = member_of_end(row) else { continue };
-            let holder =
-                carried(bridge).map(|(id, _)| id).filter(|id| bridge.text("name") == bridge_name(*id));
-            let (link, has_member_end) = found.entry(member).or_default();
-            if is_trunk_end(replica, bridge, row, member) {
-                link.trunk = holder.filter(|id| is_trunk(*id));
+    let mut found: BTreeMap<NetworkId, Vec<End<'_>>> = BTreeMap::new();
+    for bridge in replica.rows(Table::Bridge) {
+        for port in replica.referred(bridge.1, "ports", Table::Port) {
+            if let Some(member) = member_of_end(port.1) {
+                found.entry(member).or_default().push([port, bridge]);
             }
-            *has_member_end |= holder == Some(member) && is_member_end(replica, bridge, row, member);
-            let [bridge_name, name] = [bridge, row].map(|row| row.text("name").to_owned());
-            link.ends.push(LinkEnd { bridge: uuid, bridge_name, port, name });
         }
     }
-    let links = found.into_iter().map(|(member, (link, has_member_end))| {
-        (member, TrunkLink { trunk: link.trunk.filter(|_| has_member_end && link.ends.len() == 2), ..link })
+    let links = found.into_iter().map(|(member, mut ends)| {
+        ends.sort_by_key(|[(_, port), _]| port.text("name"));
+        let trunk = correct_trunk(replica, member, &ends);
+        let ends = ends.into_iter().map(|end| {
+            let [(port, name), (bridge, bridge_name)] =
+                end.map(|(uuid, row)| (uuid, row.text("name").into()));
+            LinkEnd { bridge, bridge_name, port, name }
+        });
+        (member, TrunkLink { ends: ends.collect(), trunk })
     });
     links.collect()
 }
 
 /// The network whose link this port belongs to, whether it is correct or not.
 pub(crate) fn member_of_end(port: &Row) -> Option<NetworkId> {
-    let name = port.text("name");
-    network(port).filter(|id| name == member_end_name(*id) || name == trunk_end_name(*id))
+    network(port).filter(|id| Side::BOTH.iter().any(|side| side.is_named(*id, port.text("name"))))
 }
 
-fn is_member_end(replica: &Replica, bridge: &Row, port: &Row, member: NetworkId) -> bool {
-    is_plain_patch(replica, port, &member_end_name(member), &trunk_end_name(member))
-        && port.integers("trunks").next().is_none()
-        && !needs_reset(replica, bridge, port)
+fn correct_trunk(replica: &Replica, member: NetworkId, ends: &[End<'_>]) -> Option<NetworkId> {
+    let &[[(_, inner), (_, own_bridge)], [(_, outer), (_, trunk_bridge)]] = ends else { return None };
+    let holder =
+        |bridge: &Row| carried(bridge).map(|(id, _)| id).filter(|id| bridge.text("name") == bridge_name(*id));
+    let trunk = holder(trunk_bridge).filter(|id| is_trunk(*id))?;
+    let [inner_name, outer_name] = Side::BOTH.map(|side| side.name(member, trunk));
+    let is_correct = holder(own_bridge) == Some(member)
+        && is_plain_patch(replica, inner, &inner_name, &outer_name)
+        && is_plain_patch(replica, outer, &outer_name, &inner_name)
+        && inner.integers("trunks").next().is_none()
+        && !needs_reset(replica, own_bridge, inner)
+        && adds_tag(trunk_bridge, outer, tag_of(member).into());
+    is_correct.then_some(trunk)
 }
 
-fn is_trunk_end(replica: &Replica, bridge: &Row, port: &Row, member: NetworkId) -> bool {
-    let tag = i64::from(tag_of(member));
-    is_plain_patch(replica, port, &trunk_end_name(member), &member_end_name(member))
-        && port.text("vlan_mode") == TAGGING_MODE
+fn adds_tag(bridge: &Row, port: &Row, tag: i64) -> bool {
+    port.text("vlan_mode") == TAGGING_MODE
         && port.integer("tag") == Some(tag)
         && port.integers("trunks").eq([tag])
         && port.integers("cvlans").next().is_none()

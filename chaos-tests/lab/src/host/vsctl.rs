@@ -4,7 +4,7 @@
 
 use std::{fmt, time::Duration};
 
-use asterism_model::{NetworkId, target::bridge_name, trunk::trunk_end_name};
+use asterism_model::{NetworkId, target::bridge_name, trunk::Side};
 use serde_json::json;
 
 use crate::{
@@ -118,7 +118,9 @@ impl<'a> Vsctl<'a> {
     /// # Errors
     /// When the database does not answer.
     pub fn trunk_of(&self, network: u32) -> Result<Option<u32>> {
-        rows::network_around(&self.host.database_socket(), &trunk_end_name(NetworkId(network)))
+        let ports = self.run("--bare --columns=name list Port")?;
+        let end = ports.lines().find(|name| Side::Trunk.is_named(NetworkId(network), name));
+        end.map_or(Ok(None), |end| rows::network_around(&self.host.database_socket(), end))
     }
 
     /// The fence in the root row; `None` if no leader has claimed the host.

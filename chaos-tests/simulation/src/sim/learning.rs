@@ -8,7 +8,7 @@ use std::{
 
 use asterism_model::{
     Beacon, BfdState, HostDiff, NetworkId, PortChange, RowUuid,
-    trunk::{is_trunk, member_end_name},
+    trunk::{Side, is_trunk},
 };
 
 use super::{
@@ -60,7 +60,7 @@ impl World {
             }
         }
         for (member, end) in &diff.flush_link_ends {
-            let is_members = end.name == member_end_name(*member);
+            let is_members = Side::Member.is_named(*member, &end.name);
             let breakage =
                 if is_members { Breakage::MemberEndsUnflushed } else { Breakage::TrunkEndsUnflushed };
             if self.broken != Some(breakage) {

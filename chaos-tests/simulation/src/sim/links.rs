@@ -2,7 +2,7 @@
 
 use asterism_model::{
     HostDiff, NetworkId,
-    trunk::{tag_of, trunk_end_name},
+    trunk::{Side, tag_of},
 };
 use asterism_testkit::host::VlanColumns;
 
@@ -46,7 +46,7 @@ impl World {
         let (state, host) = (self.consensus.state(), &mut self.machines[machine].db);
         for &(member, _) in &diff.add_trunk_links {
             let Some(link) = host.link(member) else { continue };
-            let is_repair = || diff.remove_ports.iter().any(|it| it.name == trunk_end_name(member));
+            let is_repair = || diff.remove_ports.iter().any(|it| Side::Trunk.is_named(member, &it.name));
             let columns = match self.broken {
                 Some(Breakage::TagsReused) => {
                     let deleted = (1..member.0).map(NetworkId).rfind(|id| !state.networks().contains_key(id));

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use asterism_model::{
     HostDiff, LinkEnd, NetworkId, ObservedHost, RowUuid, TrunkLink,
     target::bridge_name,
-    trunk::{member_end_name, tag_of, trunk_end_name},
+    trunk::{Side, tag_of},
 };
 
 use super::{FakeHost, next_row};
@@ -98,7 +98,8 @@ pub(super) fn apply_additions(
         BTreeMap::from_iter(rows.bridges.iter().map(|(row, it)| ((it.network, it.name.clone()), *row)));
     for &(member, trunk) in &diff.add_trunk_links {
         let mut ends = Vec::new();
-        for (network, name) in [(member, member_end_name(member)), (trunk, trunk_end_name(member))] {
+        for (network, side) in [(member, Side::Member), (trunk, Side::Trunk)] {
+            let name = side.name(member, trunk);
             let bridge_name = bridge_name(network);
             let bridge =
                 *bridges.get(&(Some(network), bridge_name.clone())).ok_or("a bridge to link is gone")?;

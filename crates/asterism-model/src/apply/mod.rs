@@ -98,11 +98,9 @@ impl NetworkState {
     }
 
     fn carry_out(&mut self, operation: &Operation) -> Applied {
-        let (revision, last_known) = (self.revision, self.last_network);
+        let last_known = self.last_network;
         let effect = self.dispatch(operation)?;
-        if self.revision != revision {
-            self.regroup(last_known);
-        }
+        self.regroup(last_known);
         Ok(effect)
     }
 

@@ -73,25 +73,22 @@ impl NetworkState {
         let known = id.and_then(|id| self.trunks.get(&id));
         let revision =
             known.filter(|it| settings(it) == settings(oldest)).map_or(self.revision, |it| it.revision);
-        let (id, vni_number) = match id {
-            Some(id) => (id, known.and_then(|known| known.vni_number)),
-            None => {
-                // No tunnel has had the number of a new network.
-                let mut number = if oldest.id.0 > last_known { oldest.id } else { self.take_number() };
-                let id = |number: NetworkId| NetworkId(FIRST_ID + number.0 % (MAX_ID - FIRST_ID));
-                while self.trunks.contains_key(&id(number)) {
-                    number = self.take_number();
-                }
-                (id(number), Some(number))
+        let id = id.unwrap_or_else(|| {
+            // No trunk has had the number of a new network.
+            let mut number = if oldest.id.0 > last_known { oldest.id } else { self.take_number() };
+            let id = |number: NetworkId| NetworkId(FIRST_ID + number.0 % (MAX_ID - FIRST_ID));
+            while self.trunks.contains_key(&id(number)) {
+                number = self.take_number();
             }
-        };
+            id(number)
+        });
         let trunk = PrivateNetwork {
             id,
             description: String::new(),
             mtu: MIN_MTU,
             tunnels: TunnelMode::Own,
             trunk: None,
-            vni_number,
+            vni_number: None,
             revision,
             ..oldest.clone()
         };

@@ -23,6 +23,7 @@ impl NetworkState {
         // A stored network names its transports.
         let Ok(spec) = NetworkConfig::of(self, network).spec() else { return };
         let mut deleted = DeletedNetwork::new(spec, NetworkIdentity::of(self, network));
+        deleted.vni_number = network.vni_number;
         if let Some(topology) = self.topologies.get(&id) {
             (deleted.wiring, deleted.temporary_vni) = (topology.wiring, topology.temporary_vni);
         }
@@ -70,6 +71,10 @@ impl NetworkState {
         let mut next = self.clone();
         let created = next.insert_network(&spec)?;
         next.restore_network_ids(&identity, created)?;
+        if let Some(network) = next.networks.get_mut(&identity.id) {
+            network.vni_number =
+                self.deleted.iter().find(|it| it.identity.id == identity.id).and_then(|it| it.vni_number);
+        }
         next.topologies
             .extend(self.conversion_of(identity.id, &spec).map(|topology| (identity.id, topology)));
         next.deleted.retain(|deleted| deleted.identity.id != identity.id);

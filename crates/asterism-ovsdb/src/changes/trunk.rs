@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use asterism_model::{
     HostDiff, LinkEnd, NetworkId,
     target::bridge_name,
-    trunk::{member_end_name, tag_of, trunk_end_name},
+    trunk::{Side, tag_of},
 };
 use serde_json::{Value, json};
 
@@ -24,7 +24,7 @@ impl Builder<'_> {
     pub(super) fn add_trunk_links(&mut self, diff: &HostDiff) -> Result<(), ChangeRefusal> {
         let mut ports: BTreeMap<NetworkId, Vec<Value>> = BTreeMap::new();
         for &(member, trunk) in &diff.add_trunk_links {
-            let (inner, outer, tag) = (member_end_name(member), trunk_end_name(member), tag_of(member));
+            let ([inner, outer], tag) = (Side::BOTH.map(|side| side.name(member, trunk)), tag_of(member));
             // In this mode, `trunks` has no effect. It limits the port if someone clears the other columns.
             let tagging = json!({ "tag": tag, "vlan_mode": TAGGING_MODE, "trunks": tag });
             ports.entry(member).or_default().push(self.insert_end(member, &inner, &outer, json!({})));

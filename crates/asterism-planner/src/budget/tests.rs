@@ -22,7 +22,7 @@ proptest! {
             let mut counted = Sessions::default();
             for bridge in targets.host(*host).bridges.values() {
                 for port in bridge.ports.values() {
-                    let count = match state.networks()[&bridge.network].detection {
+                    let count = match state.network_or_trunk(bridge.network).unwrap().detection {
                         _ if matches!(port.role, PortRole::Direct | PortRole::Probe) => &mut counted.mesh,
                         Detection::Normal => &mut counted.normal,
                         Detection::Fast => &mut counted.fast,
@@ -40,7 +40,8 @@ proptest! {
     fn the_oldest_tunnel_of_each_route_is_its_sentinel(state in reachable_state()) {
         let members = Participants::of(&state);
         let (mut routes, mut expected) = (BTreeSet::new(), Sentinels::new());
-        for network in state.networks().values().filter(|it| it.detection == Detection::Normal) {
+        let owners = state.trunks().values().chain(state.networks().values());
+        for network in owners.filter(|it| it.detection == Detection::Normal) {
             let links = Fabric::of(&members, network).map(|fabric| fabric.links()).unwrap_or_default();
             for (host, peer) in links.iter().flat_map(|(host, all)| all.iter().map(|peer| (*host, *peer))) {
                 if routes.insert(sentinels::route(network, &state.hosts()[&host], &state.hosts()[&peer])) {

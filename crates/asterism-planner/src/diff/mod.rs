@@ -160,12 +160,12 @@ impl Differ<'_> {
 
     fn compare_bridge(&mut self, uuid: RowUuid, bridge: &ObservedBridge, target: &TargetBridge) {
         let empty = || BridgeChange::none(uuid, "");
-        let wanted = target.forwards_bpdus;
+        let (wanted, datapath) = (target.forwards_bpdus, self.datapath_of(target));
         let forwards_bpdus = bridge.settings.forwards_bpdus.filter(|it| *it != wanted).map(|_| wanted);
         let change = match bridge.owner {
             BridgeOwner::Ours => BridgeChange {
-                datapath_type: (!same_datapath(&bridge.datapath_type, target.datapath))
-                    .then(|| target.datapath.into_str().to_owned()),
+                datapath_type: (!same_datapath(&bridge.datapath_type, datapath))
+                    .then(|| datapath.into_str().to_owned()),
                 ends_secure: bridge.is_secure,
                 ends_spanning_tree: bridge.settings.runs_spanning_tree,
                 forwards_bpdus,
@@ -368,7 +368,7 @@ impl Differ<'_> {
             let ports = target.ports.values();
             let ports = ports.filter_map(|port| self.free_port(target.network, port, &mut names));
             let ports = ports.map(|port| (port.name.clone(), port)).collect();
-            let bridge = TargetBridge { ports, ..target.clone() };
+            let bridge = TargetBridge { ports, datapath: self.datapath_of(target), ..target.clone() };
             self.result.scope.add(target.network);
             self.result.diff.add_bridges.push(bridge);
         }

@@ -6,15 +6,25 @@
 use std::{cell::LazyCell, collections::BTreeSet};
 
 use asterism_model::{
-    HostTarget, NetworkId, Qinq,
+    Datapath, HostTarget, NetworkId, Qinq, TargetBridge,
     target::bridge_name,
-    trunk::{member_end_name, trunk_end_name},
+    trunk::{Side, is_trunk},
 };
 
-use super::{Conflict, Differ};
+use super::{Conflict, Differ, same_datapath};
 use crate::scope::Scope;
 
 impl Differ<'_> {
+    /// Patch ports work only within one datapath, and a XAPI pool chooses that of the members' bridges.
+    pub(super) fn datapath_of(&self, bridge: &TargetBridge) -> Datapath {
+        let mut of_pool =
+            self.observed.pool_bridges.keys().filter_map(|row| self.observed.site_bridges.get(row));
+        if is_trunk(bridge.network) && of_pool.any(|it| same_datapath(&it.datapath_type, Datapath::Netdev)) {
+            return Datapath::Netdev;
+        }
+        bridge.datapath
+    }
+
     /// Runs after the bridges were compared, since a link needs two.
     pub(super) fn compare_trunk_links(&mut self, scope: &Scope, target: &HostTarget) {
         let observed = self.observed;
@@ -36,9 +46,7 @@ impl Differ<'_> {
             if observed.qinq == Qinq::Missing {
                 self.result.conflicts.insert(Conflict::NoQinq { network, name: bridge.name.clone() });
             } else if [network, trunk].iter().all(|id| bridges.contains(id))
-                && [member_end_name(network), trunk_end_name(network)]
-                    .iter()
-                    .all(|it| self.is_free(network, it))
+                && Side::BOTH.iter().all(|side| self.is_free(network, &side.name(network, trunk)))
             {
                 self.result.scope.add(network);
                 self.result.diff.add_trunk_links.push((network, trunk));

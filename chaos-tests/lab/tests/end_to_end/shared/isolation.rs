@@ -41,8 +41,8 @@ fn neither_equal_addresses_nor_tags_of_guests_join_two_networks() {
 
 #[test]
 fn external_edited_links_are_restored() {
-    const READ: &str = "get Port aq1 tag vlan_mode trunks cvlans protected -- get Port am1 tag protected \
-        -- get Interface am1 options -- port-to-br aq1";
+    const READ: &str = "get Port aq1-z0001 tag vlan_mode trunks cvlans protected \
+        -- get Port am1-z0001 tag protected -- get Interface am1-z0001 options -- port-to-br aq1-z0001";
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 2)?;
         create_both(&mut lab)?;
@@ -57,20 +57,20 @@ fn external_edited_links_are_restored() {
 
         // These edits open no other VLAN, even while nobody repairs them.
         lab.controller_mut(1)?.kill()?;
-        for edit in ["clear Port aq1 vlan_mode", "clear Port aq1 tag"] {
+        for edit in ["clear Port aq1-z0001 vlan_mode", "clear Port aq1-z0001 tag"] {
             vsctl(&lab, edit)?;
             assert_apart(&lab, edited, &[])?;
             assert_apart(&lab, other, &[])?;
         }
         lab.controller_mut(1)?.start()?;
-        assert_restored(&lab, "clear Port aq1 vlan_mode tag")?;
+        assert_restored(&lab, "clear Port aq1-z0001 vlan_mode tag")?;
 
         for edit in [
-            "set Port aq1 tag=2",
-            "set Port aq1 cvlans=5 protected=true",
-            "set Port am1 tag=2",
-            "set Interface am1 options:peer=aq2",
-            "del-port aq1",
+            "set Port aq1-z0001 tag=2",
+            "set Port aq1-z0001 cvlans=5 protected=true",
+            "set Port am1-z0001 tag=2",
+            "set Interface am1-z0001 options:peer=aq2-z0001",
+            "del-port aq1-z0001",
         ] {
             vsctl(&lab, edit)?;
             assert_restored(&lab, edit)?;

@@ -106,8 +106,8 @@ fn external_an_xcp_ng_pool_keeps_shared_tunnels_through_a_toolstack_restart_and_
         let vsctl = lab.host(HostName::new(1, 1))?.vsctl();
         let read = format!(
             "get Bridge {} other_config:mac-table-size other_config:forward-bpdu \
-             -- get Bridge ast1 other_config:forward-bpdu -- get Port aq1 _uuid",
-            vsctl.run("port-to-br aq1")?
+             -- get Bridge ast1 other_config:forward-bpdu -- get Port aq1-z0001 _uuid",
+            vsctl.run("port-to-br aq1-z0001")?
         );
         let before = vsctl.run(&read)?;
         // A real toolstack does this at each start.

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use asterism_model::{
-    Beacon, CompactString, HostDiff, HostId, NetworkId, PortChange, RowUuid,
+    Beacon, HostDiff, HostId, NetworkId, PortChange, RowUuid,
     gateway::{announcer_name, vlan_port_name},
-    trunk::{is_trunk, member_end_name, trunk_end_name},
+    trunk::{Side, is_trunk},
 };
 
 use super::jobs::{Job, addresses, exit};
@@ -32,11 +32,11 @@ pub fn add(lanes: &Lanes, view: View<'_>, job: &Job, found: &mut Difference) -> 
             return flush_ends(
                 view,
                 with_vms.filter_map(|it| it.network).filter(is_member),
-                member_end_name,
+                Side::Member,
                 found,
             );
         }
-        Job::FlushLink => return flush_ends(view, [network], trunk_end_name, found),
+        Job::FlushLink => return flush_ends(view, [network], Side::Trunk, found),
         // The other jobs change the uplink, so each needs a transaction of its own.
         _ if found.scope.contains(network) => return Progress::Later,
         Job::StopBeacon if has_beacon() => at_root(view, |patch| Beacon::Stop { patch }),
@@ -84,12 +84,18 @@ fn add_flush(view: View<'_>, peer: HostId, found: &mut Difference) -> Progress {
 fn flush_ends(
     view: View<'_>,
     members: impl IntoIterator<Item = NetworkId>,
-    name: fn(NetworkId) -> CompactString,
+    side: Side,
     found: &mut Difference,
 ) -> Progress {
     let removed = BTreeSet::from_iter(found.diff.remove_ports.iter().map(|removal| removal.port));
     let ends = members.into_iter().filter_map(|member| {
-        let end = view.picture.trunk_links.get(&member)?.ends.iter().find(|end| end.name == name(member))?;
+        let end = view
+            .picture
+            .trunk_links
+            .get(&member)?
+            .ends
+            .iter()
+            .find(|end| side.is_named(member, &end.name))?;
         (!removed.contains(&end.port)).then(|| (member, end.clone()))
     });
     let ends = Vec::from_iter(ends);

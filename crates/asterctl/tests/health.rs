@@ -176,8 +176,11 @@ test!(hosts_of_a_pool_without_networks_need_not_answer, |setup| {
 test!(diagnoses_show_shared_tunnels_under_the_names_of_their_networks, |setup| {
     setup.add_pool("p1", &["a", "b", "c"]);
     for name in ["blue", "green"] {
-        setup.ok(&format!("network create {name} --pool p1:storage --tunnels shared --wait verified"));
+        setup.ok(&format!("network create {name} --pool p1:storage --tunnels shared"));
     }
+    setup.report_tunnels_up(3, "astz0001");
+    until_true("all links are up", || setup.ok("network show green -o json").contains("\"links_up\": 3"))
+        .await;
     for (command, expected) in [
         ("verify", "checked 2 networks, 3 hosts, 3 links"),
         ("verify green", "other_config:vlan-limit=2"),
@@ -185,7 +188,6 @@ test!(diagnoses_show_shared_tunnels_under_the_names_of_their_networks, |setup| {
         ("explain green", "uplink to p1/"),
         ("explain p1/c", "network blue and 1 other network: "),
         ("whatif --kill host:p1/a", "blue, green:\n"),
-        ("network show green -o json", "\"links_up\": 3"),
     ] {
         let shown = setup.ok(command);
         assert!(shown.contains(expected) && !shown.contains("astz"), "{command}: {shown}");

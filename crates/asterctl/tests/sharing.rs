@@ -89,7 +89,11 @@ test!(a_wait_covers_the_link_and_the_shared_tunnels, |setup| {
     setup.add_pool("p1", &["a", "b"]);
     create(&setup, &["blue", "red"]);
     let links = || {
-        setup.hosts.iter().filter(|host| !host.vsctl(&["find", "Port", "name=aq2"]).trim().is_empty()).count()
+        setup
+            .hosts
+            .iter()
+            .filter(|host| !host.vsctl(&["find", "Port", "name=aq2-z0001"]).trim().is_empty())
+            .count()
     };
     assert_eq!(links(), 2);
     assert_has(

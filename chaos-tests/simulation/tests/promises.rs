@@ -165,6 +165,14 @@ fn seeds_with_sites_that_failed_once_keep_every_promise() {
     }
 }
 
+/// A bond announces outdated addresses when it joins two parts of a network.
+#[test]
+fn idle_vms_are_reached_after_a_split() {
+    for seed in [1798717287123236, 1798717802411051] {
+        assert_kept(&run(seed, &own_tunnels()));
+    }
+}
+
 /// A network leaves the trunk that it began, and is deleted and restored. A frozen host keeps that trunk.
 #[test]
 fn a_restored_network_does_not_get_the_vni_of_its_former_trunk() {

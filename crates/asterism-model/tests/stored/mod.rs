@@ -164,7 +164,7 @@ const STATES: [Kept; 18] = [
     Kept {
         file: "state_level_5.json",
         history: || model::World::of(SITES).state,
-        digest: "421ec074085fc2353ec174a6a9d4dd14c410aedfa103865daf67ddf58b039d8b",
+        digest: "f0a36f9841e88b529da9f4d69383db694b524d451199bcb32881de660d4f9540",
     },
     Kept {
         file: "state_observed.json",

@@ -154,6 +154,7 @@ benchmarks() {
     check "$lab" shapes traffic --rounds 1
     check "$lab" distance controllers --only "80 ms" --seconds 1 --rounds 1 --no-verdict
     check "$lab" distance pools --seconds 1 --no-verdict
+    check "$lab" sharing conversions --rounds 1
 }
 
 # tests PROGRAM ARGUMENT...: runs a test program as cargo does.

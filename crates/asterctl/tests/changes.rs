@@ -35,6 +35,7 @@ test!(an_operator_describes_pools_hosts_and_a_network, |setup| {
           requested_vni: null
           shape: stars
           conversion: null
+          tunnels: own
           resilience: dual
           detection: normal
           is_encrypted: false

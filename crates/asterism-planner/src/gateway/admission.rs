@@ -5,7 +5,7 @@ use asterism_model::{
     VlanPlace,
 };
 
-use super::{Obstacle, examine, find_bridge, locate, mtu_shortfall, wanted};
+use super::{Obstacle, examine, locate, mtu_shortfall, place::find_bridge, wanted};
 use crate::Evidence;
 
 /// # Errors

@@ -16,21 +16,57 @@ pub const DEFAULT_DIR: &str = "certificates";
 
 #[derive(Debug, Clone, Args)]
 pub struct AuthorityArgs {
-    /// Directory of the CA and its certificates [default: ./certificates if it exists, or else the directory
-    /// of the context's CA]
+    /// Directory of the CA and its certificates [default: that of the CA of --context; or else ./certificates
+    /// if it exists; or else that of the context in use]
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
 }
 
 impl AuthorityArgs {
     pub fn dir(&self, connection: &ConnectionArgs) -> Result<PathBuf> {
-        let local = Some(PathBuf::from(DEFAULT_DIR)).filter(|dir| dir.exists());
-        if let Some(dir) = self.dir.clone().or(local) {
-            return Ok(dir);
+        if let Some(dir) = &self.dir {
+            return Ok(dir.clone());
         }
-        let ca = connection.clone().with_context()?.ca.map(std::path::absolute).transpose()?;
-        Ok(ca.as_deref().and_then(Path::parent).unwrap_or(DEFAULT_DIR.as_ref()).into())
+        let local = Path::new(DEFAULT_DIR);
+        let ca = connection.clone().with_context().map(|connection| connection.ca);
+        // `pki init` makes this directory for a new cluster, which has no context yet.
+        if connection.context.is_none() && local.exists() {
+            if let Ok(Some(ca)) = &ca
+                && has_key(local)
+                && !is_trusted(local, ca)
+            {
+                output::notice(&format!(
+                    "warning: using ./{DEFAULT_DIR}, whose CA is not that of the cluster in use ({}); choose \
+                     with --context or --dir",
+                    ca.display()
+                ));
+            }
+            return Ok(local.into());
+        }
+        let Some(ca) = ca?.map(std::path::absolute).transpose()? else { return Ok(local.into()) };
+        let beside = ca.parent().unwrap_or(local);
+        match [beside, local].into_iter().find(|dir| has_key(dir) && is_trusted(dir, &ca)) {
+            Some(dir) => Ok(dir.into()),
+            None if connection.context.is_some() && has_key(beside) => Err(usage(format!(
+                "--context: the CA in {} is not that of {}; name the right directory with --dir",
+                beside.display(),
+                ca.display()
+            ))),
+            None => Ok(beside.into()),
+        }
     }
+}
+
+fn has_key(dir: &Path) -> bool {
+    files::key_path(dir, files::AUTHORITY).exists()
+}
+
+/// Whether the file `ca` has the CA of a directory, or its issuer.
+fn is_trusted(dir: &Path, ca: &Path) -> bool {
+    let [own, trusted] = [files::certificate_path(dir, files::AUTHORITY).as_path(), ca]
+        .map(|path| files::read_certificates(path).unwrap_or_default());
+    own.iter()
+        .any(|own| trusted.iter().any(|ca| own.fingerprint() == ca.fingerprint() || own.is_signed_by(ca)))
 }
 
 /// The CA that signs for a subject.

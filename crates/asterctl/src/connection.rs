@@ -10,7 +10,7 @@ use asterism_api::{Class, Client, ClientConfig, Security, client::ATTEMPT_TIMEOU
 use asterism_http::Identity;
 use asterism_model::{HostPort, Name, chain};
 use asterism_pki::{Certificate, Holder, PkiError, files};
-use clap::Args;
+use clap::{ArgMatches, Args, parser::ValueSource};
 
 use crate::{
     clock::now,
@@ -24,9 +24,9 @@ use crate::{
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Connection")]
 pub struct ConnectionArgs {
-    /// Saved context for the following options, as far as they are not given [default: the one in use]
+    /// Saved context for the following options, as far as no flag gives them [default: the one in use]
     #[arg(long, global = true, env = "ASTERISM_CONTEXT", value_name = "NAME")]
-    context: Option<Name>,
+    pub context: Option<Name>,
 
     /// Controllers to contact; one of them is enough. The default port is 7400
     #[arg(long, global = true, env = "ASTERISM_ENDPOINTS", value_name = "HOST:PORT", value_delimiter = ',')]
@@ -50,6 +50,18 @@ pub struct ConnectionArgs {
 }
 
 impl ConnectionArgs {
+    /// The flag `--context` wins over variables, which may be left from work on another cluster.
+    pub fn drop_overridden_variables(&mut self, matches: &ArgMatches) {
+        let is_flag = |option| matches.value_source(option) == Some(ValueSource::CommandLine);
+        if !is_flag("context") {
+            return;
+        }
+        self.endpoints.retain(|_| is_flag("endpoints"));
+        for (option, file) in [("ca", &mut self.ca), ("cert", &mut self.cert), ("key", &mut self.key)] {
+            file.take_if(|_| !is_flag(option));
+        }
+    }
+
     /// Takes the missing options from the selected context.
     pub fn with_context(self) -> Result<Self> {
         let has_endpoints = !self.endpoints().is_empty();

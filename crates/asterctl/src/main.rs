@@ -35,7 +35,8 @@ fn main() -> ExitCode {
         .try_get_matches_from(help::reordered(std::env::args_os().collect()))
         .unwrap_or_else(|error| exit::refuse_arguments(&error));
     let as_json = output::is_json(&matches);
-    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| exit::refuse_arguments(&error));
+    let mut cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| exit::refuse_arguments(&error));
+    cli.connection.drop_overridden_variables(&matches);
     match run(cli) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => exit::report(&error, as_json),

@@ -20,6 +20,7 @@ mod changes;
 mod contexts;
 mod health;
 mod joining;
+mod named_context;
 mod networks;
 mod package;
 mod pki;

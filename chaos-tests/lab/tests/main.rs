@@ -5,6 +5,7 @@
 mod end_to_end;
 mod hosts;
 mod links;
+mod prepare;
 mod probing;
 mod sandbox;
 mod scenarios;

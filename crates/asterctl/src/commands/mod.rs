@@ -17,6 +17,7 @@ pub mod network;
 pub mod pki;
 pub mod plan;
 pub mod pool;
+mod prepare;
 pub mod proxy;
 pub mod secrets;
 pub mod snapshot;

@@ -23,13 +23,14 @@ impl Blocked {
     }
 
     pub(super) fn by_obstacle(obstacle: &Obstacle) -> Vec<Self> {
-        if let Obstacle::NoTransport { host, .. } = obstacle {
-            vec![Self::Host(*host)]
+        if let Some(host) = obstacle.lacking_host() {
+            vec![Self::Host(host)]
         } else if let Obstacle::NotCopied { silent, .. } = obstacle {
             silent.iter().map(|host| Self::Host(*host)).collect()
         } else if let Obstacle::BridgeTaken { network, .. }
         | Obstacle::OtherBridge { network, .. }
         | Obstacle::AdoptedGone { network, .. }
+        | Obstacle::BesideOrphan { network, .. }
         | Obstacle::Twice { network } = obstacle
         {
             vec![Self::Network(network.clone())]

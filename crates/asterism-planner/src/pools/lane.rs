@@ -11,11 +11,11 @@ use std::{
 };
 
 use asterism_model::{
-    CallOutcome, CertificateFingerprint, HostId, ObservedAuthority, ObservedPool, PoolCall, PoolInventory,
+    CallOutcome, CertificateFingerprint, ObservedAuthority, ObservedPool, PoolCall, PoolInventory,
     XapiAccess, XapiUuid,
 };
 
-use super::{Backlog, Blocked, Obstacle, PoolDifference};
+use super::{Backlog, Blocked, Obstacle, PoolDifference, difference::hosts, settling::Settling};
 use crate::{Settings, Tick, timing};
 
 /// This many consecutive failures count as persistent: their backoffs add up to about ten seconds.
@@ -38,6 +38,8 @@ pub struct PoolLane {
     access: XapiAccess,
     pub inventory: Option<Arc<PoolInventory>>,
     pub picture: Option<Arc<ObservedPool>>,
+    pub(crate) settling: Settling,
+    is_compared: bool,
     calls: BTreeMap<PoolCall, Progress>,
     last_ticket: u64,
     pub obstacles: Vec<Obstacle>,
@@ -56,7 +58,7 @@ pub struct PoolLane {
     /// A trust report was proposed or refused; the next one waits until this time.
     pub(crate) trust_reported_until: Option<Tick>,
     /// Hosts to which we had the pool copy its certificates since they last answered.
-    pub(crate) synced: BTreeSet<HostId>,
+    pub(crate) synced: BTreeSet<XapiUuid>,
     /// When to save the pool's database, after an object was created.
     save_at: Option<Tick>,
     /// When it was written last.
@@ -104,6 +106,8 @@ impl PoolLane {
             access,
             inventory: None,
             picture: None,
+            settling: Settling::default(),
+            is_compared: false,
             calls: BTreeMap::new(),
             last_ticket: 0,
             obstacles: Vec::new(),
@@ -184,6 +188,7 @@ impl PoolLane {
         if !self.picture.as_ref().is_some_and(|before| has_like_conditions(before, &picture)) {
             self.calls.values_mut().for_each(Progress::end_pause);
         }
+        self.settling.follow(self.picture.as_deref(), &picture, now);
         self.inventory = Some(inventory);
         self.picture = Some(picture);
     }
@@ -200,7 +205,17 @@ impl PoolLane {
     }
 
     /// The calls that can be made now, each with its ticket.
-    pub(crate) fn start(&mut self, difference: PoolDifference, now: Tick) -> Vec<(u64, PoolCall)> {
+    pub(crate) fn start(&mut self, mut difference: PoolDifference, now: Tick) -> Vec<(u64, PoolCall)> {
+        if let Some(at) = self.settling.next_at(now) {
+            self.look_by(at);
+        }
+        // The first comparison reports all obstacles, so that a new leader ends no alarm.
+        if std::mem::replace(&mut self.is_compared, true) {
+            let may_pass =
+                |it: &Obstacle| it.lacking_host().is_some_and(|host| self.settling.is_changing(host, now));
+            let known = BTreeSet::from_iter(&self.obstacles);
+            difference.obstacles.retain(|it| !may_pass(it) || known.contains(it));
+        }
         self.obstacles = difference.obstacles;
         let is_saving = self.save_at.is_some_and(|at| at <= now);
         let wanted = difference.calls.into_iter().chain(is_saving.then_some(PoolCall::SyncDatabase));
@@ -216,7 +231,8 @@ impl PoolLane {
         let mut started = Vec::new();
         for call in wanted {
             let is_due = self.calls.get(&call).is_none_or(|known| known.state == CallState::Due);
-            if !is_due || self.is_busy_for(&call) {
+            let is_early = call.host().is_some_and(|host| self.settling.is_changing(host, now));
+            if !is_due || is_early || self.is_busy_for(&call) {
                 continue;
             }
             if call == PoolCall::SyncDatabase {
@@ -252,7 +268,7 @@ impl PoolLane {
         let picture = self.picture.as_ref().map_or(0, |picture| picture.picture);
         let is_of = |(_, it): &(&PoolCall, &mut Progress)| matches!(it.state, CallState::UnderWay { ticket: of, .. } if of == ticket);
         let Some((call, progress)) = self.calls.iter_mut().find(is_of) else { return };
-        let (why, is_silence) = match outcome {
+        let (mut why, is_silence) = match outcome {
             CallOutcome::Done => {
                 if let CallState::UnderWay { deadline, .. } = progress.state {
                     self.backlog.time(call, (now + timing::XAPI_ANSWER).since(deadline));
@@ -272,10 +288,14 @@ impl PoolLane {
             CallOutcome::Refused(why) => (why, false),
             CallOutcome::Unknown(why) => (why, true),
         };
-        progress.fail(why, is_silence, settings, now);
         if *call == PoolCall::SyncCertificates {
-            self.synced.clear();
+            let silent = Vec::from_iter(std::mem::take(&mut self.synced));
+            // The master answers only after all hosts, and counts a dead one as live for ten minutes.
+            if is_silence && !silent.is_empty() {
+                why = format!("copying the CA did not end; {} may be down", hosts(&silent));
+            }
         }
+        progress.fail(why, is_silence, settings, now);
     }
 
     fn save_by(&mut self, now: Tick, is_urgent: bool) {

@@ -11,6 +11,7 @@ mod difference;
 mod extension;
 mod lane;
 mod leftovers;
+mod settling;
 mod target;
 
 pub use backlog::Backlog;

@@ -63,6 +63,16 @@ pub const BEACONS_LATEST: Duration = secs(5);
 /// How long a beacon stays after the switch has applied it.
 pub const BEACON: Duration = ms(150);
 
+// Probes of a gateway's VLAN.
+
+/// Their BFD interval. A failure shows after two to three intervals, so tunnels notice a dead host first.
+pub const PROBE_INTERVAL_MS: u32 = 300;
+/// How long a probe must be down before it counts. If the whole VLAN has failed, all are down by then.
+pub const PROBE_FAILURE: Duration = ms(450);
+/// How long a new probe may take to come up. Also how long one that has returned must be up before it counts
+/// against other hosts; flaps double that.
+pub const PROBE_START: Duration = ms(3500);
+
 // Overloaded switches.
 
 /// A tunnel that is down for longer has really failed.
@@ -113,9 +123,14 @@ pub const REKEY_LONGEST: Duration = secs(60);
 /// How long a new leader waits for the first pictures of a pool's hosts before it calls the pool. A call
 /// can't be undone if the pictures show that this cluster has lost changes.
 pub const FIRST_PICTURES: Duration = secs(1);
-/// How long after the start of a session a disabled host still counts as enabled. A XAPI that starts marks
-/// all hosts as disabled, and enables them one by one within about five seconds.
+/// How long a disabled host still counts as enabled. A XAPI that starts disables its host for five to six
+/// seconds, and that of a master all hosts.
 pub const XAPI_START: Duration = secs(10);
+/// How long a host that has changed in its pool must stay the same before it gets calls. With xapi 26.1, a
+/// member copied its master's tunnels within a second after it was enabled.
+pub const POOL_SETTLING: Duration = secs(3);
+/// After this time, a host gets calls although it keeps changing. A bond change took up to 14 seconds.
+pub const POOL_SETTLING_LONGEST: Duration = secs(20);
 /// `asterismd` allows a call up to two minutes, for a plug. This deadline applies only if `asterismd` hangs.
 pub const XAPI_ANSWER: Duration = secs(150);
 /// How long a pool may take to show a call's effect before the call is repeated.

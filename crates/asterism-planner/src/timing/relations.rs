@@ -44,6 +44,11 @@ const _: () = {
     within(&[SECOND_FLUSH, RELEARNING], BEACONS_LATEST, "beacons would precede the second announcement");
     within(&[BFD_POLL], BEACON, "a beacon would stop before it has sent its frame");
 
+    let probe = ms(PROBE_INTERVAL_MS as u64);
+    within(&[probe, BFD_POLL], PROBE_FAILURE, "a failure of the whole VLAN would move the root");
+    within(&[BFD_START, BFD_REPORT], PROBE_START, "a VLAN that returns would move the root");
+    within(&[probe, probe, probe, PROBE_FAILURE, PROGRAMMING, SECOND_FLUSH], secs(3), "GATEWAY promises 3 s");
+
     within(&[BFD_START, BFD_REPORT], FALSE_ALARM, "no tunnel could return soon enough to be a false alarm");
     within(&[ALARM_WINDOW], OVERLOAD_RETRY, "BFD would speed up while old alarms count");
     within(&[ALARM_WINDOW], LOSSY_LINK_RETRY, "a multiplier would fall while old alarms count");
@@ -58,6 +63,7 @@ const _: () = {
 
     within(&[contact], CA_SILENCE, "each new leader would copy the CA to all hosts");
     within(&[BRIDGE_DELAY, XAPI_EFFECT], POOL_WORK, "a bridge would be overdue before its PIF is plugged");
+    within(&[POOL_SETTLING_LONGEST, XAPI_EFFECT], POOL_WORK, "a bridge would be overdue while XAPI works");
     within(&[silence], UNLISTED_HOST, "a center would be deleted before it is replaced");
     within(&[silence, PROGRAMMING, BFD_START], FORECAST_HORIZON, "`whatif` would miss the slowest election");
 };

@@ -84,6 +84,12 @@ pub enum Obstacle {
     Twice { network: String },
     #[error("network {network}: host {host} has no PIF on {transport}")]
     NoTransport { network: String, host: XapiUuid, transport: TransportName },
+    #[error(
+        "network {network}: host {host} has no address on {transport}; set one with `xe pif-reconfigure-ip`"
+    )]
+    NoAddress { network: String, host: XapiUuid, transport: TransportName },
+    #[error("network {network}: host {host} gets no new tunnel while another one is orphaned")]
+    BesideOrphan { network: String, host: XapiUuid },
     #[error("network {network} is deleted, and stays in the pool while host {host} is down")]
     HostDown { network: String, host: XapiUuid },
     #[error(
@@ -114,7 +120,7 @@ pub enum Obstacle {
     NotReplaced { network: String, host: XapiUuid, by: PoolProtection },
 }
 
-fn hosts(uuids: &[XapiUuid]) -> String {
+pub(super) fn hosts(uuids: &[XapiUuid]) -> String {
     let uuids: Vec<String> = uuids.iter().map(ToString::to_string).collect();
     format!("{} {}", if uuids.len() == 1 { "host" } else { "hosts" }, uuids.join(", "))
 }
@@ -124,6 +130,12 @@ fn hosts_are_down(uuids: &[XapiUuid]) -> String {
 }
 
 impl Obstacle {
+    /// The host that lacks its transport.
+    pub(super) fn lacking_host(&self) -> Option<XapiUuid> {
+        let (Self::NoTransport { host, .. } | Self::NoAddress { host, .. }) = self else { return None };
+        Some(*host)
+    }
+
     /// Whether the obstacle leaves hosts without something, rather than only delaying a removal.
     pub(super) fn is_awaited_by_hosts(&self) -> bool {
         match self {
@@ -137,6 +149,8 @@ impl Obstacle {
             | Self::OtherBridge { .. }
             | Self::AdoptedGone { .. }
             | Self::Twice { .. }
+            | Self::NoAddress { .. }
+            | Self::BesideOrphan { .. }
             | Self::NoTransport { .. } => true,
             Self::HostDown { .. }
             | Self::Orphaned { .. }
@@ -262,12 +276,11 @@ impl Differ<'_> {
         }
         for (uuid, status) in &wanted.hosts {
             let Some(host) = self.observed.hosts.get(uuid) else { continue };
+            self.check_address(wanted, (*uuid, host));
             match network.tunnels.get(uuid) {
-                // A starting host copies the master's tunnels, and XAPI would accept ours as a second one.
-                None if !network.tunnels.is_empty() && self.is_starting(*uuid, host) => {}
                 Some(tunnel) if tunnel.is_orphaned() => {}
-                None => self.create_tunnel(wanted, reference, (*uuid, host)),
-                Some(tunnel) => self.compare_tunnel(wanted, (*uuid, host), tunnel, status.as_ref()),
+                None => self.create_tunnel(wanted, (reference, network), (*uuid, host)),
+                Some(tunnel) => self.compare_tunnel(wanted, network, (*uuid, host), tunnel, status.as_ref()),
             }
         }
     }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use asterism_model::{
-    FeatureLevel, ObjectRef, ObservedPool, ObservedPoolHost, ObservedTransport, ObservedTunnel, PoolCall,
-    PoolProtection, TargetPoolNetwork, TransportName, TunnelStatus, Vni, XapiUuid,
+    FeatureLevel, ObjectRef, ObservedPool, ObservedPoolHost, ObservedPoolNetwork, ObservedTransport,
+    ObservedTunnel, PoolCall, PoolProtection, TargetPoolNetwork, TransportName, TunnelStatus, Vni, XapiUuid,
 };
 
 use super::{Differ, Obstacle};
@@ -78,8 +78,35 @@ impl<'a> Differ<'a> {
         }
     }
 
+    /// The state keeps a transport's last address, so only the pool shows that it is gone.
+    pub(super) fn check_address(
+        &mut self,
+        wanted: &TargetPoolNetwork,
+        host: (XapiUuid, &'a ObservedPoolHost),
+    ) {
+        if matches!(self.placement(&wanted.transport, host), Placement::Wanted(it) if !it.has_address) {
+            let (network, transport) = (wanted.label.clone(), wanted.transport.clone());
+            self.found.obstacles.push(Obstacle::NoAddress { network, host: host.0, transport });
+        }
+    }
+
+    /// Whether the host can get a new tunnel now. Otherwise it keeps the one that it has.
+    fn admit_tunnel(
+        &mut self,
+        wanted: &TargetPoolNetwork,
+        network: &ObservedPoolNetwork,
+        (uuid, host): (XapiUuid, &ObservedPoolHost),
+    ) -> bool {
+        if network.tunnels.values().any(ObservedTunnel::is_orphaned) {
+            self.found.obstacles.push(Obstacle::BesideOrphan { network: wanted.label.clone(), host: uuid });
+            return false;
+        }
+        // A starting host copies the master's tunnels, and XAPI would accept ours as a second one.
+        host.is_live && (network.tunnels.is_empty() || !self.is_starting(uuid, host))
+    }
+
     /// A host in maintenance is disabled too, but its tunnels are plugged.
-    pub(super) fn is_starting(&self, uuid: XapiUuid, host: &ObservedPoolHost) -> bool {
+    fn is_starting(&self, uuid: XapiUuid, host: &ObservedPoolHost) -> bool {
         let mut tunnels = self.observed.networks.values().filter_map(|network| network.tunnels.get(&uuid));
         !host.is_enabled && !tunnels.any(|tunnel| tunnel.is_attached)
     }
@@ -93,7 +120,7 @@ impl<'a> Differ<'a> {
     pub(super) fn create_tunnel(
         &mut self,
         wanted: &TargetPoolNetwork,
-        network: &ObjectRef,
+        (reference, network): (&ObjectRef, &ObservedPoolNetwork),
         (uuid, host): (XapiUuid, &'a ObservedPoolHost),
     ) {
         let (Placement::Wanted(transport) | Placement::Moved(_, transport)) =
@@ -102,11 +129,10 @@ impl<'a> Differ<'a> {
             return self.miss_transport(wanted, uuid);
         };
         let transport = host.anchor().filter(|_| self.uses_anchor(wanted, transport)).unwrap_or(transport);
-        // XAPI refuses for a host that is not live.
-        if host.is_live {
+        if self.admit_tunnel(wanted, network, (uuid, host)) {
             self.found.calls.push(PoolCall::CreateTunnel {
                 host: uuid,
-                network: network.clone(),
+                network: reference.clone(),
                 transport: transport.pif.clone(),
                 protocol: wanted.protocol,
             });
@@ -121,6 +147,7 @@ impl<'a> Differ<'a> {
     pub(super) fn compare_tunnel(
         &mut self,
         wanted: &TargetPoolNetwork,
+        network: &ObservedPoolNetwork,
         (uuid, host): (XapiUuid, &'a ObservedPoolHost),
         tunnel: &ObservedTunnel,
         status: Option<&TunnelStatus>,
@@ -141,7 +168,9 @@ impl<'a> Differ<'a> {
             match placement {
                 // Destroying the tunnel would remove the network from the host, with no replacement.
                 Placement::Nowhere => self.miss_transport(wanted, uuid),
-                Placement::Wanted(_) | Placement::Moved(..) if host.is_live => {
+                Placement::Wanted(_) | Placement::Moved(..)
+                    if self.admit_tunnel(wanted, network, (uuid, host)) =>
+                {
                     match protection(self.observed, tunnel) {
                         Some(by) => {
                             let (network, host) = (wanted.label.clone(), uuid);

@@ -9,7 +9,7 @@ use std::{
 
 use asterism_model::{
     CallOutcome, Host, HostId, NetworkId, NetworkState, ObservedPool, Operation, PoolCall, PoolId,
-    PoolInventory, TunnelStatus,
+    PoolInventory, TunnelStatus, XapiUuid,
 };
 
 use super::{
@@ -19,7 +19,7 @@ use super::{
 use crate::{
     SessionEvidence, Settings, Tick,
     evidence::TunnelEvidence,
-    pools::{Obstacle, PoolLane, PoolSession, difference, down, extension, pool_target},
+    pools::{Obstacle, PoolLane, difference, down, extension, pool_target},
     timing,
 };
 
@@ -116,16 +116,9 @@ impl Pools {
         let Some(lane) = self.pools.get_mut(&pool) else { return };
         let Some(inventory) = lane.inventory.as_deref() else { return };
         let Some(known) = known.filter(|xapi| !xapi.is_leaving) else { return };
-        let mut inventory = inventory.clone();
+        let mut inventory = inventory.for_level(context.state.level());
         if let Some(before) = &known.inventory {
-            if let PoolSession::Up { since } = lane.session {
-                if now < since + timing::XAPI_START && stay_enabled(&mut inventory, before) {
-                    lane.look_by(since + timing::XAPI_START);
-                }
-            } else {
-                // The session may have ended while XAPI started.
-                stay_enabled(&mut inventory, before);
-            }
+            lane.settling.steady(&mut inventory, before, lane.picture.is_some().then_some(now));
         }
         if known.inventory.as_ref() == Some(&inventory) || lane.reported_until.is_some() {
             return;
@@ -183,9 +176,10 @@ impl Pools {
         let mut found = difference(&context.state, &target, &picture);
         let xapi = context.state.pools().get(&pool).and_then(|pool| pool.xapi());
         let has_had_ours = target.had_our_authority || xapi.is_some_and(|xapi| xapi.authority.is_some());
-        let silent = match lane.authority_since.filter(|_| target.is_controlled) {
-            Some(installed) => silent_hosts(lanes, &context.state, pool, installed),
-            None => BTreeMap::new(),
+        let silent = if target.is_controlled {
+            silent_hosts(lanes, &context.state, pool, lane)
+        } else {
+            BTreeMap::new()
         };
         if has_had_ours
             && let Some(since) = lane.no_authority_since.filter(|since| now < *since + timing::CA_REPLACEMENT)
@@ -199,14 +193,12 @@ impl Pools {
         if let Some(at) = early.into_iter().map(|(_, silent_at)| *silent_at).min() {
             lane.look_by(at);
         }
-        let overdue: BTreeSet<HostId> = overdue.into_iter().map(|(host, _)| *host).collect();
+        let overdue: Vec<XapiUuid> = overdue.into_iter().map(|(host, _)| *host).collect();
         let down = down(&picture);
         if !overdue.is_empty() && down.is_empty() {
             found.calls.insert(0, PoolCall::SyncCertificates);
         } else if !overdue.is_empty() {
-            let silent =
-                overdue.iter().filter_map(|host| Some(context.state.hosts().get(host)?.xapi.as_ref()?.uuid));
-            found.obstacles.push(Obstacle::NotCopied { silent: silent.collect(), down });
+            found.obstacles.push(Obstacle::NotCopied { silent: overdue.clone(), down });
         }
         for (ticket, call) in lane.start(found, now) {
             if call == PoolCall::SyncCertificates {
@@ -238,27 +230,30 @@ impl Pools {
     }
 }
 
-/// Hosts in service that don't answer us, and from when on that counts as lacking our CA, which was there
-/// since `installed`.
+/// Hosts in service that don't answer us, and from when on that counts as lacking our CA.
 fn silent_hosts(
     lanes: &Lanes,
     state: &NetworkState,
     pool: PoolId,
-    installed: Tick,
-) -> BTreeMap<HostId, Tick> {
-    let in_service =
-        |host: &&Host| host.xapi.as_ref().is_some_and(|xapi| xapi.is_in_service() && xapi.is_live);
-    let hosts = state.hosts_of(pool).filter(in_service);
-    let silence = |host: &Host| match lanes.get(host.id)?.evidence().session {
-        SessionEvidence::Up { .. } => None,
-        SessionEvidence::Awaited { since, .. } if since > installed => {
-            Some((host.id, since + timing::CA_NEW_HOST))
-        }
-        SessionEvidence::Awaited { since, .. } | SessionEvidence::Down { since, .. } => {
-            Some((host.id, since.max(installed) + timing::CA_SILENCE))
-        }
+    lane: &PoolLane,
+) -> BTreeMap<XapiUuid, Tick> {
+    let silence = |host: &Host| {
+        let installed = lane.authority_since?;
+        let uuid = host.xapi.as_ref().filter(|xapi| xapi.is_in_service() && xapi.is_live)?.uuid;
+        let at = match lanes.get(host.id)?.evidence().session {
+            SessionEvidence::Up { .. } => return None,
+            SessionEvidence::Awaited { since, .. } if since > installed => since + timing::CA_NEW_HOST,
+            // It has answered while the pool had this CA. Unless it has started then or since, it is more
+            // likely down, and the copy would hang.
+            SessionEvidence::Down { since, .. } if since > installed => {
+                let started = lane.settling.enabled_at(uuid).filter(|at| since < *at + timing::XAPI_START)?;
+                started.max(since) + timing::CA_SILENCE
+            }
+            SessionEvidence::Awaited { .. } | SessionEvidence::Down { .. } => installed + timing::CA_SILENCE,
+        };
+        Some((uuid, at))
     };
-    hosts.filter_map(silence).collect()
+    state.hosts_of(pool).filter_map(silence).collect()
 }
 
 /// How far a host is joined to a network, for `tunnel.status`; `None` where this leader has not looked
@@ -296,18 +291,6 @@ fn tunnel_status(
     }
     // The only host of a network has no tunnels, and misses none.
     Some(TunnelStatus { is_active: is_active || view.peers().next().is_none(), ..TunnelStatus::default() })
-}
-
-/// Keeps live hosts enabled that were enabled before. Returns whether this changed any.
-fn stay_enabled(inventory: &mut PoolInventory, before: &PoolInventory) -> bool {
-    let mut any = false;
-    for (uuid, host) in &mut inventory.hosts {
-        let was_enabled = before.hosts.get(uuid).is_some_and(|known| known.is_enabled);
-        if host.is_live && !host.is_enabled && was_enabled {
-            (host.is_enabled, any) = (true, true);
-        }
-    }
-    any
 }
 
 #[cfg(test)]

@@ -77,6 +77,30 @@ fn an_orphaned_tunnel_gets_no_call_and_keeps_its_deleted_network() {
 }
 
 #[test]
+fn no_tunnel_is_replaced_or_made_beside_an_orphan() {
+    let mut fixture = Fixture::settled(CARRYING);
+    fixture.network().tunnels.get_mut(&XapiUuid(2)).unwrap().transport = None;
+    let obstacles = vec![Obstacle::BesideOrphan { network: "n".into(), host: FIRST }];
+    let blocked = PoolDifference { calls: Vec::new(), obstacles };
+    fixture.network().tunnels.get_mut(&FIRST).unwrap().protocol = None;
+    assert_eq!(fixture.difference(), blocked);
+    fixture.network().tunnels.remove(&FIRST);
+    assert_eq!(fixture.difference(), blocked);
+}
+
+#[test]
+fn a_tunnel_on_the_former_management_interface_stays_while_its_host_boots() {
+    let mut fixture = Fixture::on_vlan(4);
+    fixture.settle();
+    fixture.transport("xenbr2").has_address = false;
+    fixture.network().tunnels.get_mut(&FIRST).unwrap().is_attached = false;
+    fixture.first_host().is_enabled = false;
+    assert_eq!(fixture.settled_on(), "xenbr2");
+    fixture.first_host().is_enabled = true;
+    assert_eq!(fixture.settled_on(), "xenbr0");
+}
+
+#[test]
 fn a_host_gets_a_tunnel_in_maintenance_but_not_while_it_starts() {
     let mut fixture = Fixture::settled(&format!("{CARRYING}\nnetwork m x1:xenbr1"));
     fixture.first_host().is_enabled = false;

@@ -59,7 +59,7 @@ fn a_host_that_is_down_keeps_the_others_from_our_ca_and_from_nothing_else() {
     down(&mut fixture, true);
     fixture.settle();
     fixture.wait(timing::CA_SILENCE);
-    let silent = vec![XapiUuid(1), XapiUuid(2)];
+    let silent = vec![XapiUuid(1)];
     assert_eq!(fixture.lane().obstacles, [Obstacle::NotCopied { silent, down: vec![XapiUuid(2)] }]);
     assert!(!fixture.pool.done.iter().any(|what| what.starts_with("copy")), "{:?}", fixture.pool.done);
 }

@@ -13,6 +13,7 @@ use crate::{
 };
 
 mod failures;
+mod settling;
 mod trust;
 
 const POOL: PoolId = PoolId(1);
@@ -69,7 +70,8 @@ impl Fixture {
                     self.reconciler.handle(Event::SessionLost { host, why }, self.now);
                 }
                 Action::Disconnect { host } => self.actions.push(format!("disconnect {host}")),
-                Action::Claim { .. } | Action::Transact { .. } | Action::StepDown { .. } => {
+                Action::Claim { .. } => {}
+                Action::Transact { .. } | Action::StepDown { .. } => {
                     panic!("no host answers: {action:?}")
                 }
             }
@@ -95,6 +97,9 @@ impl Fixture {
 
     /// Sends the pool's picture, by default with the inventory from the state.
     fn show(&mut self, inventory: Option<PoolInventory>) {
+        if let Some(inventory) = &inventory {
+            self.pool.shows.hosts = FakePool::of(inventory).shows.hosts;
+        }
         let known = self.state.pools()[&POOL].xapi().unwrap().inventory.clone();
         let inventory = Arc::new(inventory.or(known).unwrap());
         let picture = Arc::new(self.pool.shows.clone());
@@ -279,41 +284,6 @@ fn inventories_go_to_the_log_when_they_say_something_new() {
     let moved = fixture.listing("a#1@10.0.0.7,xenbr1=10.1.0.9 b#2@10.0.0.2,xenbr1=10.1.0.2 c#3@10.0.0.3");
     fixture.show(Some(moved));
     assert_eq!(fixture.actions(), ["disconnect h1", "connect h1 ssl:10.0.0.7:6640"]);
-}
-
-/// Each restart of a master's toolstack took all standbys away for some seconds, and moved centers.
-#[test]
-fn hosts_are_not_taken_for_disabled_while_their_xapi_starts() {
-    let mut fixture = Fixture::of(CARRYING);
-    let is_enabled = |fixture: &Fixture| {
-        let hosts = fixture.state.hosts().values();
-        hosts.map(|host| host.xapi.as_ref().unwrap().is_enabled).collect::<Vec<_>>()
-    };
-    fixture.show(None);
-    fixture.wait(timing::XAPI_START);
-    let disabled = fixture.listing("a#1@10.0.0.1,xenbr1=10.1.0.1,disabled b#2@10.0.0.2,xenbr1=10.1.0.2");
-    let enabled = fixture.listing("a#1@10.0.0.1,xenbr1=10.1.0.1 b#2@10.0.0.2,xenbr1=10.1.0.2");
-    let revision = fixture.state.revision();
-    fixture.handle(Event::PoolLost { pool: POOL, why: "restarting".into() });
-    fixture.show(Some(disabled.clone()));
-    fixture.wait(timing::XAPI_START / 2);
-    fixture.handle(Event::PoolLost { pool: POOL, why: "restarting again".into() });
-    fixture.wait(timing::XAPI_START);
-    fixture.show(Some(disabled.clone()));
-    fixture.wait(timing::XAPI_START / 2);
-    fixture.show(Some(enabled.clone()));
-    fixture.wait(timing::XAPI_START);
-    assert_eq!(fixture.state.revision(), revision);
-
-    // An established session shows maintenance at once, and a new session after a delay.
-    fixture.show(Some(disabled.clone()));
-    assert_eq!(is_enabled(&fixture), [false, true]);
-    fixture.show(Some(enabled));
-    fixture.handle(Event::PoolLost { pool: POOL, why: "restarting".into() });
-    fixture.show(Some(disabled));
-    assert_eq!(is_enabled(&fixture), [true, true]);
-    fixture.wait(timing::XAPI_START);
-    assert_eq!(is_enabled(&fixture), [false, true]);
 }
 
 /// A deadline that nothing ends would wake the leader without a pause.

@@ -70,6 +70,8 @@ pub(crate) struct Machine {
     pub(crate) reaches_master: bool,
     /// The error code that the host returns in emergency mode.
     pub(crate) emergency: Option<String>,
+    /// When the toolstack of a member started, until the member is enabled.
+    pub(crate) starting: Option<Instant>,
     /// When its last heartbeat was.
     pub(crate) heartbeat: Instant,
     /// The CA certificates in its file system, as PEM, by name.

@@ -36,6 +36,10 @@ pub(super) fn change_master(testbed: &mut Testbed) -> Result<StepResult> {
     xapi.recover_slaves();
     wait::until("the controllers find the new master", TIMEOUT, || shows(testbed, "connected since"))?;
     let took = start.elapsed();
+    wait::until("the leader restores what the toolstack's start has cleared", TIMEOUT, || {
+        let (_, changed) = testbed.rows_since(&before, |_| false).map_err(|error| error.to_string())?;
+        if changed.is_empty() { Ok(()) } else { Err(changed.join("; ")) }
+    })?;
     testbed.wait_until_calm(&before)?;
     let probes = testbed.probes_since(&before);
     let (_, needless) = testbed.rows_since(&before, |_| false)?;

@@ -163,9 +163,7 @@ impl Lab {
     pub fn add_host(&mut self, pool: u8) -> Result<HostName> {
         let name = self.add_starting_host(pool)?;
         if let Some(xapi) = self.xapi.get(&pool) {
-            let label = name.host_name();
-            xapi.simulator().finish_join(&label);
-            xapi.simulator().set_enabled(&label, true);
+            xapi.simulator().finish_join(&name.host_name());
         }
         Ok(name)
     }

@@ -80,7 +80,11 @@ impl Lab {
     /// # Errors
     /// When one of them does not answer.
     pub fn rows(&self) -> Result<AllRows> {
-        self.running_hosts().map(|host| Ok((host.name(), host.rows()?))).collect()
+        let rows = self.running_hosts().map(|host| {
+            let (name, rows) = (host.name(), host.rows()?);
+            Ok((name, if self.is_behind_xapi(name.pool) { rows.without_listener() } else { rows }))
+        });
+        rows.collect()
     }
 
     /// Row changes on each host since `before`, excluding fences. Skips new and stopped hosts.

@@ -107,6 +107,15 @@ impl RowSnapshot {
         self
     }
 
+    /// Without the rows that a toolstack replaces at each start.
+    pub(crate) fn without_listener(mut self) -> Self {
+        self.tables.retain(|table, _| table != "Manager" && table != "SSL");
+        for root in self.tables.get_mut("Open_vSwitch").into_iter().flat_map(BTreeMap::values_mut) {
+            root.retain(|column, _| column != "manager_options" && column != "ssl");
+        }
+        self
+    }
+
     /// What changed from here to `after`.
     pub fn diff(&self, after: &Self) -> RowDiff {
         diff::diff(self, after)

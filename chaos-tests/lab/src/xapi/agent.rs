@@ -102,18 +102,22 @@ impl HostHandle {
         tool.args(line.split_whitespace()).run(format!("ovs-vsctl in {}", self.netns.name()))
     }
 
-    /// Configures the listener like `openvswitch-config-update`. Idempotent.
+    /// Configures the listener like `openvswitch-config-update`, which resets the switch each time, and
+    /// then restores the fail mode of the pool's own bridges.
     fn listen(&self, authority: Option<&str>) -> Result<()> {
         const MANAGER: &str = "pssl:6640";
         let file = self.keep(authority)?;
-        if self.vsctl("get-manager")?.lines().any(|manager| manager == MANAGER) {
-            return Ok(());
-        }
+        let own = self.vsctl(
+            "--bare --columns=name find Bridge fail_mode=standalone external_ids:xs-network-uuids!=none",
+        )?;
         let (key, cert) = (self.tls.key.display(), self.tls.cert.display());
         self.vsctl("emer-reset")?;
-        let line = format!(
+        let mut line = format!(
             "del-manager -- del-ssl -- set-ssl {key} {cert} {} -- set-manager {MANAGER}",
             file.display()
+        );
+        line.extend(
+            own.split_whitespace().map(|it| format!(" -- --if-exists set Bridge {it} fail_mode=standalone")),
         );
         self.vsctl(&line).map(drop)
     }

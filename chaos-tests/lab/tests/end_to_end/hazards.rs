@@ -51,7 +51,7 @@ fn ping(lab: &mut Lab) -> Result<()> {
 }
 
 #[test]
-fn a_bond_under_a_vlan_orphans_no_new_tunnel_and_an_older_one_raises_an_alarm() {
+fn external_a_bond_under_a_vlan_orphans_no_new_tunnel_and_an_older_one_raises_an_alarm() {
     end_to_end!(|| {
         let (mut lab, xapi) = pool()?;
         for (host, number) in [("h1", 1), ("h2", 2)] {
@@ -83,7 +83,8 @@ fn a_bond_under_a_vlan_orphans_no_new_tunnel_and_an_older_one_raises_an_alarm() 
         wait_for_output(&lab, "pool show p1", 0, "tunnel objects of blue name a VLAN")?;
         xapi.unbond("h2").unwrap();
         wait_for_output(&lab, "check pools", CRITICAL, "do not restart p1/h2 or its toolstack")?;
-        wait_for_output(&lab, "doctor", CRITICAL, &before)?;
+        let alarm = wait_for_output(&lab, "doctor", CRITICAL, &before)?;
+        assert!(alarm.contains("No VM on this network can start or migrate"), "{alarm}");
         lab.wait_for_ping("blue-p1h1", "blue-p1h2", PATIENCE)?;
         assert!(xapi.calls().iter().all(|call| call.method != "tunnel.destroy"));
         xapi.restart_toolstack("h2");
@@ -178,7 +179,6 @@ fn a_transport_is_plugged_again_but_joining_and_disabled_hosts_are_left_alone() 
         assert_eq!(Objects::of(&lab, 1)?.tunnels, 2);
 
         xapi.finish_join("h3");
-        xapi.set_enabled("h3", true);
         xapi.set_enabled("h2", true);
         Objects::whole(3).wait(&lab, 1)?;
         assert!(is_plugged(&xapi, "h2", TRANSPORT));

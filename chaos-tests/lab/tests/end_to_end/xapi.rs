@@ -182,8 +182,9 @@ fn exclusive_toolstack_restarts_and_master_changes_lose_no_packet() {
         let lab = cluster(1)?;
         let probe = stage::probe(&lab)?;
         Objects::whole(2).wait(&lab, 1)?;
+        Before::look(&lab)?;
         let start = probe.mark();
-        let before = Before::look(&lab)?;
+        let rows = lab.rows()?;
 
         let wait_until_calm = || {
             Objects::whole(2).wait(&lab, 1)?;
@@ -191,7 +192,12 @@ fn exclusive_toolstack_restarts_and_master_changes_lose_no_packet() {
         };
         let xapi = lab.xapi(1)?.simulator().clone();
         xapi.restart_toolstack("h1");
+        wait::until("the leader restores what the start has cleared", PATIENCE, || {
+            let changed = lab.rows_changed_since(&rows)?;
+            if changed.iter().all(|it| it.only_flushes()) { Ok(()) } else { Err(format!("{changed:?}")) }
+        })?;
         wait_until_calm()?;
+        let before = Before::look(&lab)?;
         xapi.expire_sessions();
         wait_until_calm()?;
         xapi.hand_over_mastership("h2");

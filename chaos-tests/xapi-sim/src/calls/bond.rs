@@ -1,8 +1,11 @@
 //! Bonds: a master PIF that takes the address of one of its members.
 
+use std::time::Duration;
+
 use super::{
     Call,
-    pif::{is_null, plug, unplug},
+    host::follow_management,
+    pif::{bridge, is_null, plug, unplug},
     tunnel::{create_rows, free_device},
     vlan, void,
 };
@@ -11,6 +14,9 @@ use crate::{
     pool::Pool,
     value::{NULL, Value},
 };
+
+/// How long each step in the move of a VLAN lasts.
+const STEP: Duration = Duration::from_millis(500);
 
 /// The settings that go from the primary member to the master, and back.
 const SETTINGS: &[&str] = &[
@@ -101,10 +107,9 @@ fn create(call: &Call<'_>) -> Answer {
         }
         (bond, master)
     });
-    let moved: Vec<String> = members
-        .iter()
-        .flat_map(|member| [move_vlans(pool, member, &master), move_tunnels(pool, member, &master)].concat())
-        .collect();
+    follow_management(pool, &master);
+    members.iter().try_for_each(|member| move_vlans(pool, member, &master))?;
+    let moved: Vec<String> = members.iter().flat_map(|member| move_tunnels(pool, member, &master)).collect();
     plug(pool, &master)?;
     plug_all(pool, &moved)?;
     Ok(Value::text(bond))
@@ -136,24 +141,31 @@ fn move_tunnels(pool: &Pool, from: &str, to: &str) -> Vec<String> {
     })
 }
 
-/// The same for VLANs. Tunnels over them keep the reference of the old PIF.
-fn move_vlans(pool: &Pool, from: &str, to: &str) -> Vec<String> {
-    pool.write(|database| {
-        let mut plugged = Vec::new();
-        for vlan in database.texts("PIF", from, "VLAN_slave_of") {
-            let old = database.text("VLAN", &vlan, "untagged_PIF").to_owned();
-            let network = database.text("PIF", &old, "network").to_owned();
-            let (_, new) =
-                vlan::create_rows(database, to, database.get("VLAN", &vlan, "tag").as_int(), &network);
+/// Unplugs, replaces and plugs one VLAN after the other. Tunnels over them keep the reference of the old PIF.
+fn move_vlans(pool: &Pool, from: &str, to: &str) -> Result<(), Failure> {
+    let before = pool.read(Clone::clone);
+    for vlan in before.texts("PIF", from, "VLAN_slave_of") {
+        let old = before.text("VLAN", &vlan, "untagged_PIF");
+        let host = pool.host(before.text("PIF", old, "host"))?;
+        pool.agent
+            .bridge_down(&host, &bridge(&before, old).name)
+            .map_err(|error| Failure::internal(error.0))?;
+        pool.write(|database| database.set("PIF", old, "currently_attached", Value::Bool(false)));
+        pool.sleep(pool.clock.scaled(STEP));
+        let new = pool.write(|database| {
+            let tag = database.row("VLAN", &vlan)?.get("tag").as_int();
+            let (_, new) = vlan::create_rows(database, to, tag, before.text("PIF", old, "network"));
             for field in SETTINGS {
-                database.set("PIF", &new, field, database.get("PIF", &old, field).clone());
+                database.set("PIF", &new, field, database.get("PIF", old, field).clone());
             }
-            plugged.extend(database.is_true("PIF", &old, "currently_attached").then_some(new));
             database.destroy("VLAN", &vlan);
-            database.destroy("PIF", &old);
-        }
-        plugged
-    })
+            database.destroy("PIF", old);
+            Some(new)
+        });
+        pool.sleep(pool.clock.scaled(STEP));
+        plug_all(pool, new.filter(|_| before.is_true("PIF", old, "currently_attached")).as_slice())?;
+    }
+    Ok(())
 }
 
 /// VLANs and tunnels over the bond go back to its primary member.
@@ -162,7 +174,8 @@ fn destroy(pool: &Pool, bond: &str) -> Answer {
         let text = |field: &str| database.text("Bond", bond, field).to_owned();
         (text("master"), text("primary_slave"), database.texts("Bond", bond, "slaves"))
     });
-    let moved = [move_vlans(pool, &master, &primary), move_tunnels(pool, &master, &primary)].concat();
+    move_vlans(pool, &master, &primary)?;
+    let moved = move_tunnels(pool, &master, &primary);
     if !pool.read(|database| database.is_true("PIF", &master, "management")) {
         unplug(pool, &master)?;
     }
@@ -180,6 +193,7 @@ fn destroy(pool: &Pool, bond: &str) -> Answer {
         database.destroy("Bond", bond);
         database.destroy("PIF", &master);
     });
+    follow_management(pool, &primary);
     plug_all(pool, &[members, moved].concat())?;
     void()
 }

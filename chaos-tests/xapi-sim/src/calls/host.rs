@@ -1,11 +1,16 @@
 //! Hosts: maintenance, removal, plugins.
 
-use super::{Call, void};
+use std::time::Duration;
+
+use super::{Call, pif, void};
 use crate::{
     failure::{Answer, Failure},
     pool::Pool,
     value::Value,
 };
+
+/// How long `host.address` is empty while the management interface moves.
+const WITHOUT_ADDRESS: Duration = Duration::from_millis(200);
 
 pub(super) fn perform(call: &Call<'_>, name: &str) -> Option<Answer> {
     let host = || call.object("host", 0);
@@ -16,6 +21,7 @@ pub(super) fn perform(call: &Call<'_>, name: &str) -> Option<Answer> {
         "get_servertime" => host().map(|_| Value::Date(call.pool.clock.date())),
         "get_server_localtime" => host().map(|_| Value::Date(call.pool.clock.date())),
         "get_management_interface" => host().and_then(|host| management_interface(call.pool, &host)),
+        "management_reconfigure" => call.object("PIF", 0).and_then(|pif| move_management(call.pool, &[pif])),
         "call_plugin" => call_plugin(call),
         "migrate_receive" => host().map(|host| migrate_receive(call, &host)),
         "set_hostname_live" => host().and_then(|host| {
@@ -55,6 +61,34 @@ fn management_interface(pool: &Pool, host: &str) -> Answer {
         pifs.into_iter().find(|pif| database.is_true("PIF", pif, "management"))
     });
     found.map(Value::text).ok_or_else(|| Failure::bare("HOST_HAS_NO_MANAGEMENT_IP"))
+}
+
+/// Makes each PIF the management interface of its host. Tunnels and addresses stay where they are.
+pub(super) fn move_management(pool: &Pool, pifs: &[String]) -> Answer {
+    if let Some(bare) = pifs.iter().find(|it| !pool.read(|database| pif::has_address(database, it))) {
+        return Err(Failure::new("PIF_HAS_NO_NETWORK_CONFIGURATION", [bare]));
+    }
+    for new in pifs {
+        pif::plug(pool, new)?;
+        pool.write(|database| {
+            for other in database.texts("host", database.text("PIF", new, "host"), "PIFs") {
+                database.set("PIF", &other, "management", Value::Bool(other == *new));
+            }
+        });
+        follow_management(pool, new);
+    }
+    void()
+}
+
+/// If the PIF is the management interface now, its host shows no address for a moment, and then the PIF's.
+pub(super) fn follow_management(pool: &Pool, pif: &str) {
+    if pool.read(|database| database.is_true("PIF", pif, "management")) {
+        let [host, address] =
+            ["host", "IP"].map(|field| pool.read(|database| database.get("PIF", pif, field).clone()));
+        pool.write(|database| database.set("host", host.as_text(), "address", Value::text("")));
+        pool.sleep(pool.clock.scaled(WITHOUT_ADDRESS));
+        pool.write(|database| database.set("host", host.as_text(), "address", address));
+    }
 }
 
 /// Returns the destination for an incoming VM.

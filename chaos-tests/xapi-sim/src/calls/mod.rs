@@ -25,6 +25,7 @@ use std::sync::Arc;
 pub(crate) use host::destroy as destroy_host;
 pub(crate) use sdn_controller::notify_host as configure_controller;
 pub(crate) use tunnel::{create_rows as create_tunnel_rows, destroy as destroy_tunnel};
+pub(crate) use vlan::create_rows as create_vlan_rows;
 pub(crate) use vm::halt as halt_vm;
 
 use crate::{

@@ -142,6 +142,11 @@ pub(crate) fn check_transport(database: &Database, pif: &str) -> Result<(), Fail
     if database.has("PIF", transport) { Ok(()) } else { Err(Failure::handle_invalid("PIF", transport)) }
 }
 
+/// Fails if a tunnel of the network is orphaned, on any host.
+pub(super) fn check_transports(database: &Database, network: &str) -> Result<(), Failure> {
+    database.texts("network", network, "PIFs").iter().try_for_each(|pif| check_transport(database, pif))
+}
+
 /// An IPv6 configuration alone does not count.
 pub(crate) fn has_address(database: &Database, pif: &str) -> bool {
     let mode = database.text("PIF", pif, "ip_configuration_mode");

@@ -1,6 +1,6 @@
 //! Calls about the whole pool: certificates, the deprecated way to an SDN controller, VLANs on all hosts.
 
-use super::{Call, certificate, sdn_controller, vlan, void};
+use super::{Call, certificate, host, sdn_controller, vlan, void};
 use crate::{
     failure::{Answer, Failure},
     pool::Pool,
@@ -16,6 +16,10 @@ pub(super) fn perform(call: &Call<'_>, name: &str) -> Option<Answer> {
         "crl_list" => Ok(Value::Set(Vec::new())),
         "set_vswitch_controller" => set_vswitch_controller(call),
         "create_VLAN_from_PIF" => create_vlan(call),
+        "management_reconfigure" => call.object("network", 0).and_then(|network| {
+            let pifs = call.pool.read(|database| database.texts("network", &network, "PIFs"));
+            host::move_management(call.pool, &pifs)
+        }),
         "sync_database" => {
             call.pool.change(|state| state.backup = Some(state.database.clone()));
             void()

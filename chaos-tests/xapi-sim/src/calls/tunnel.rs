@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{
     Call,
-    pif::{create_on, is_null, plug, tunnel_of, unplug},
+    pif::{check_transports, create_on, is_null, plug, tunnel_of, unplug},
     void,
 };
 use crate::{
@@ -65,6 +65,7 @@ fn check(database: &Database, transport: &str, network: &str) -> Result<(), Fail
         return Err(Failure::new("NETWORK_UNMANAGED", [network]));
     }
     check_not_connected(database, database.text("PIF", transport, "host"), network)?;
+    check_transports(database, network)?;
     if !database.is_true("PIF", transport, "managed") {
         return Err(Failure::new("PIF_UNMANAGED", [transport]));
     }

@@ -67,7 +67,7 @@ pub(super) fn create(
 }
 
 /// Creates the rows of a VLAN and of its PIF, unplugged. Returns both references.
-pub(super) fn create_rows(
+pub(crate) fn create_rows(
     database: &mut Database,
     tagged: &str,
     tag: i64,

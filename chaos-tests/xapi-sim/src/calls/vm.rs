@@ -2,6 +2,7 @@
 
 use super::{
     Call, constructor,
+    pif::check_transports,
     vif::{local_pif, plug, unplug},
     void,
 };
@@ -118,6 +119,7 @@ pub(crate) fn start(pool: &Pool, vm: &str, host: &str) -> Result<(), Failure> {
 fn run(pool: &Pool, vm: &str, state: &str, host: &str) -> Result<(), Failure> {
     pool.read(|database| {
         check_state(database, vm, state)?;
+        check_tunnels(database, vm).map_err(|_| Failure::not_allowed("Failed to lock all VIFs"))?;
         check_networks(database, vm, host)
     })?;
     let (vifs, domain) = (pool.read(|database| database.texts("VM", vm, "VIFs")), pool.next_domain());
@@ -165,6 +167,7 @@ fn suspend(pool: &Pool, vm: &str) -> Result<(), Failure> {
 pub(crate) fn migrate(pool: &Pool, vm: &str, host: &str) -> Result<(), Failure> {
     pool.read(|database| {
         check_state(database, vm, "Running")?;
+        check_tunnels(database, vm)?;
         check_networks(database, vm, host)
     })?;
     let (source, old_domain) = running_on(pool, vm);
@@ -248,6 +251,11 @@ fn check_state(database: &Database, vm: &str, wanted: &str) -> Result<(), Failur
         return Ok(());
     }
     Err(Failure::new("VM_BAD_POWER_STATE", [vm, &wanted.to_lowercase(), &found.to_lowercase()]))
+}
+
+fn check_tunnels(database: &Database, vm: &str) -> Result<(), Failure> {
+    let vifs = database.texts("VM", vm, "VIFs");
+    vifs.iter().try_for_each(|vif| check_transports(database, database.text("VIF", vif, "network")))
 }
 
 /// Each network of a VM needs a PIF on the host, or none anywhere: then all its running VMs are on one host.

@@ -65,6 +65,15 @@ impl Simulator {
         self.call("VLAN.create", vec![Value::text(self.pif(host, below)), Value::Int(tag), network]).map(drop)
     }
 
+    /// Destroys a network's VLAN on a host. The network stays.
+    ///
+    /// # Errors
+    /// The error of `VLAN.destroy`.
+    pub fn remove_vlan(&self, host: &str, label: &str) -> Result<(), Failure> {
+        let vlan = self.database().text("PIF", &self.pif(host, label), "VLAN_master_of").to_owned();
+        self.call("VLAN.destroy", vec![Value::text(vlan)]).map(drop)
+    }
+
     fn find_or_create_network(&self, label: &str) -> Answer {
         if let Some(network) = self.database().find_by_name("network", label) {
             return Ok(Value::text(network));

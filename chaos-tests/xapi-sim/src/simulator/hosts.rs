@@ -7,9 +7,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::{HostSpec, PoolSpec, Simulator, StartError, machine, rows};
+use super::{HostSpec, PoolSpec, Simulator, StartError, machine, members, rows};
 use crate::{
-    calls::{certificate, configure_controller, create_tunnel_rows, destroy_host, pif, vif::local_pif},
+    calls::{certificate, configure_controller, destroy_host, pif},
     clock::Clock,
     database::Database,
     pool::{Condition, FOR_EVER, Pool},
@@ -23,23 +23,12 @@ impl Simulator {
     /// # Errors
     /// If its ports or its certificate cannot be set up.
     pub fn add_host(&self, spec: &HostSpec) -> Result<(), StartError> {
-        self.join_host(spec)?;
-        self.set_enabled(&spec.name, true);
-        Ok(())
-    }
-
-    /// A host joins and stays disabled: first its row, then its PIFs, then it lives, then the master's
-    /// tunnels are copied to it, unplugged.
-    ///
-    /// # Errors
-    /// If its ports or its certificate cannot be set up.
-    pub fn join_host(&self, spec: &HostSpec) -> Result<(), StartError> {
         self.begin_join(spec)?;
         self.finish_join(&spec.name);
         Ok(())
     }
 
-    /// The first part of [`Self::join_host`]: the host lives, and has no tunnels yet.
+    /// The first part of [`Self::add_host`]: the host lives, is disabled, and has no tunnels yet.
     ///
     /// # Errors
     /// If its ports or its certificate cannot be set up.
@@ -65,12 +54,11 @@ impl Simulator {
         Ok(())
     }
 
-    /// The rest of [`Self::join_host`]. As in xapi's race, the copies ignore tunnels that were made
-    /// meanwhile.
+    /// The rest of [`Self::add_host`]: the host is enabled, and then copies the master's VLANs and tunnels.
     pub fn finish_join(&self, name: &str) {
         let host = self.host(name);
-        self.edit(|database| copy_tunnels(database, &host));
         configure_controller(&self.0.pool, &host);
+        members::finish_start(&self.0.pool, &host);
     }
 
     /// The CA certificates in a host's file system, as PEM by their names.
@@ -154,7 +142,7 @@ impl Simulator {
             disabled.push(host);
             self.enable_one_by_one(disabled);
         } else {
-            self.set_enabled(name, true);
+            members::finish_start(pool, &host);
         }
     }
 
@@ -172,16 +160,18 @@ impl Simulator {
 
     /// The toolstack of a host starts: bridges and the switch's settings are reapplied. If the host is
     /// master, all sessions and all memory of deletions are gone, and all hosts are disabled for some
-    /// seconds.
+    /// seconds. A member disables only itself.
     pub fn start_toolstack(&self, name: &str) {
         let host = self.host(name);
         if self.has_orphaned_tunnel(&host) {
             return self.stop_xapi(&host, name);
         }
-        let disabled =
-            if self.0.pool.read(Database::master) == host { self.edit(disable_all) } else { Vec::new() };
+        if self.0.pool.read(Database::master) == host {
+            self.enable_one_by_one(self.edit(disable_all));
+        } else {
+            members::begin_start(&self.0.pool, &host);
+        }
         self.start_xapi(&host);
-        self.enable_one_by_one(disabled);
         self.bring_up_bridges(&host);
         configure_controller(&self.0.pool, &host);
     }
@@ -268,11 +258,10 @@ impl Simulator {
 
     /// Enables the hosts one by one, as a master does after starting.
     fn enable_one_by_one(&self, hosts: Vec<String>) {
-        const STARTING: Duration = Duration::from_secs(5);
         const BETWEEN: Duration = Duration::from_millis(300);
         let pool = Arc::clone(&self.0.pool);
         let work = move || {
-            pool.sleep(pool.clock.scaled(STARTING));
+            pool.sleep(pool.clock.scaled(members::STARTING));
             for (enabled, host) in hosts.into_iter().enumerate() {
                 pool.wait(FOR_EVER, |state| (enabled < state.enabling_limit).then_some(()));
                 pool.write(|database| database.set("host", &host, "enabled", Value::Bool(true)));
@@ -338,24 +327,6 @@ fn disable_all(database: &mut Database) -> Vec<String> {
         database.set("host", host, "enabled", Value::Bool(false));
     }
     hosts
-}
-
-/// For each tunnel of the master, one on the host's PIF of the same transport network, unplugged.
-fn copy_tunnels(database: &mut Database, host: &str) {
-    let master = database.master();
-    let tunnels: Vec<(String, String, String)> = database
-        .rows("tunnel")
-        .filter(|(_, row)| database.text("PIF", row.text("access_PIF"), "host") == master)
-        .map(|(_, row)| {
-            let network_of = |pif: &str| database.text("PIF", row.text(pif), "network").to_owned();
-            (network_of("access_PIF"), network_of("transport_PIF"), row.text("protocol").to_owned())
-        })
-        .collect();
-    for (network, transport_network, protocol) in tunnels {
-        if let Some(transport) = local_pif(database, &transport_network, host) {
-            create_tunnel_rows(database, &transport, &network, &protocol);
-        }
-    }
 }
 
 fn halt_vms(database: &mut Database, host: &str) {

@@ -9,6 +9,7 @@ mod connections;
 mod exports;
 mod hosts;
 mod mastership;
+mod members;
 mod migration;
 mod networks;
 mod periodic;
@@ -207,6 +208,7 @@ fn machine(spec: &HostSpec, slave_of: Option<String>) -> Machine {
         slave_of,
         reaches_master: true,
         emergency: None,
+        starting: None,
         heartbeat: Instant::now(),
         certificates: BTreeMap::new(),
     }

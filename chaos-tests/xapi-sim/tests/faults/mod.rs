@@ -4,6 +4,7 @@
 //! here. The recordings and the tests of the simulator's users check its other behaviour.
 
 mod client;
+mod passing_states;
 
 use std::{
     io::ErrorKind,

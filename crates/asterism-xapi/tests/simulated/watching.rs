@@ -21,7 +21,7 @@ fn of(picture: &PoolPicture, host: XapiUuid) -> Option<&HostInventory> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_host_is_followed_from_joining_to_leaving() {
     let (simulator, session) = connected_pool(2).await;
-    simulator.join_host(&host(3)).unwrap();
+    simulator.begin_join(&host(3)).unwrap();
     let h3 = host_uuid(&simulator, "h3");
     picture_where(&session, "joined, disabled", |picture| {
         of(picture, h3).is_some_and(|host| !host.is_enabled && host.is_live && host.transports.len() == 2)

@@ -110,8 +110,6 @@ fn external_an_xcp_ng_pool_keeps_shared_tunnels_through_a_toolstack_restart_and_
             vsctl.run("port-to-br aq1-z0001")?
         );
         let before = vsctl.run(&read)?;
-        // A real toolstack does this at each start.
-        vsctl.run("emer-reset")?;
         lab.xapi(1)?.simulator().restart_toolstack("h1");
         wait_for("the settings are back, and the link has stayed", || Ok(vsctl.run(&read)? == before))?;
         stage::wait_until_verified(&lab)?;

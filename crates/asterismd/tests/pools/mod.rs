@@ -2,6 +2,7 @@
 //! simulated pools.
 
 mod gateways;
+mod maintenance;
 mod transports;
 mod trust;
 mod vms;
@@ -227,11 +228,11 @@ async fn a_pool_that_was_added_shows_its_hosts_and_its_health_and_goes_again() {
     assert!(host.xapi.as_ref().is_some_and(|xapi| xapi.is_live && xapi.is_enabled && xapi.is_listed));
     assert_eq!(host.transports["xenbr1"].label.as_deref(), Some("Pool-wide network associated with eth1"));
 
-    pool.set_enabled("h2", false);
+    pool.shut_down_host("h2");
     let is_disabled = |xapi: &v1::XapiPool| {
         xapi.hosts.iter().any(|host| host.xapi.as_ref().is_some_and(|xapi| !xapi.is_enabled))
     };
-    replica.pool_where("xcp", "h2 is in maintenance", is_disabled).await;
+    replica.pool_where("xcp", "h2 is disabled", is_disabled).await;
     for host in ["h1", "h2"] {
         pool.stop_toolstack(host);
     }

@@ -9,7 +9,7 @@ use asterism_rig::{Cluster, pool::ETH1};
 
 use super::{pool, with_pool};
 
-fn create(name: &str, label: &str) -> v1::WriteRequest {
+pub(super) fn create(name: &str, label: &str) -> v1::WriteRequest {
     let network = v1::CreateNetwork {
         name: name.into(),
         pools: [("xcp".into(), v1::PoolAttachment::default())].into(),

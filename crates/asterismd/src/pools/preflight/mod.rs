@@ -38,6 +38,7 @@ pub struct CheckInput<'a> {
     pub history: History,
     /// Whether tunnel objects may name another PIF in place of a VLAN.
     pub may_anchor: bool,
+    pub stored: hazards::Stored<'a>,
 }
 
 /// What the cluster knows of a pool's CA of SDN controllers.
@@ -236,12 +237,14 @@ fn transports(survey: &PoolSurvey) -> Vec<CheckItem> {
     items
 }
 
-fn hazards(CheckInput { survey, may_anchor, .. }: &CheckInput<'_>) -> Vec<CheckItem> {
+fn hazards(CheckInput { survey, may_anchor, stored, .. }: &CheckInput<'_>) -> Vec<CheckItem> {
     let usable = survey.networks.iter().filter(|network| network.hosts.values().any(Option::is_some));
     let vlans =
         usable.filter_map(|it| hazards::of_transport(&survey.objects, &it.bridge.parse().ok()?, *may_anchor));
     vlans
-        .chain(hazards::find(&survey.objects, |uuid| names(hosts_that(survey, |host| host.uuid == uuid))))
+        .chain(hazards::find(&survey.objects, *stored, |uuid| {
+            names(hosts_that(survey, |host| host.uuid == uuid))
+        }))
         .collect()
 }
 

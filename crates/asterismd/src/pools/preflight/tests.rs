@@ -56,6 +56,7 @@ fn input<'a>(survey: &'a PoolSurvey, ports: &'a BTreeMap<Name, Port>) -> CheckIn
     CheckInput {
         survey,
         ports,
+        stored: None,
         authority: Some(OURS),
         former: None,
         history: History::None,

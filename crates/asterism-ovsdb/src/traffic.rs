@@ -5,11 +5,12 @@
 //! after the last question.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
+use asterism_model::RowUuid;
 use serde_json::{Value, json};
 use tokio::{sync::Notify, time::Instant};
 
@@ -135,9 +136,14 @@ impl Measurement {
         let (now, each) = (Instant::now(), setting.unwrap_or_default().max(UPDATED_EACH));
         // A busy switch is late. After a longer pause, nothing had changed meanwhile.
         let elapsed = self.updated_at.map(|at| now - at).filter(|elapsed| (each..each * 2).contains(elapsed));
+        let reversed = counted_by_host(replica);
         let rate = |(uuid, row): (&String, &Value)| {
-            let name = known_name(replica.row(Table::Interface, uuid.parse().ok()?)?);
-            Some((name.to_owned(), traffic(row, elapsed.unwrap_or(each))?))
+            let (uuid, mut traffic) = (uuid.parse().ok()?, traffic(row, elapsed.unwrap_or(each))?);
+            let name = known_name(replica.row(Table::Interface, uuid)?);
+            if reversed.contains(&uuid) {
+                std::mem::swap(&mut traffic.sent, &mut traffic.received);
+            }
+            Some((name.to_owned(), traffic))
         };
         let rates: Rates =
             notification.params[1]["Interface"].as_object().into_iter().flatten().filter_map(rate).collect();
@@ -147,6 +153,15 @@ impl Measurement {
         }
         true
     }
+}
+
+/// The internal interfaces of the kernel's datapath, such as those of Proxmox's firewall. Their `tx` is what
+/// the host sends into the switch.
+fn counted_by_host(replica: &Replica) -> BTreeSet<RowUuid> {
+    let bridges = replica.rows(Table::Bridge).filter(|(_, bridge)| bridge.text("datapath_type") != "netdev");
+    let ports = bridges.flat_map(|(_, bridge)| replica.referred(bridge, "ports", Table::Port));
+    let interfaces = ports.flat_map(|(_, port)| replica.referred(port, "interfaces", Table::Interface));
+    interfaces.filter(|(_, interface)| interface.text("type") == "internal").map(|(uuid, _)| uuid).collect()
 }
 
 /// Reads a `<row-update>` (RFC 7047 §4.1.6). Counters that are new or were reset give no rate.

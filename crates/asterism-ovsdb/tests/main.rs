@@ -20,5 +20,6 @@ mod rpc;
 mod scripted;
 mod switch;
 mod tls;
+mod traffic;
 mod transact;
 mod trunk;

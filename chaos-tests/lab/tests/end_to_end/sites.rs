@@ -27,6 +27,7 @@ fn a_site_that_leaves_and_a_saturated_link_move_no_center() {
 
         lab.cut_links(Links::of(2))?;
         stage::wait_for_text(&lab, "doctor", "pool p2 is unreachable")?;
+        stage::wait_for_output(&lab, "check networks", 9, "pool p2 is unreachable")?;
         lab.restore_links(Links::of(2))?;
         recover()?;
 

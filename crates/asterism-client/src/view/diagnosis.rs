@@ -30,10 +30,12 @@ pub struct CheckView {
 impl DiagnosisView {
     /// Keeps the symptoms that belong to `checks`.
     pub fn of(checks: &[Check], symptoms: Vec<Symptom>) -> Self {
-        let symptoms: Vec<Symptom> =
-            symptoms.into_iter().filter(|symptom| checks.contains(&symptom.check)).collect();
+        let symptoms: Vec<Symptom> = symptoms
+            .into_iter()
+            .filter(|symptom| checks.iter().any(|check| symptom.concerns(*check)))
+            .collect();
         let checks = checks.iter().map(|check| {
-            let found = || symptoms.iter().filter(|it| it.check == *check && it.severity > Severity::Note);
+            let found = || symptoms.iter().filter(|it| it.concerns(*check) && it.severity > Severity::Note);
             let worst = found().map(|it| it.severity).max();
             CheckView { check: *check, result: worst.map_or("ok", Severity::into), found: found().count() }
         });

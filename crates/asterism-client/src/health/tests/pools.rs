@@ -4,6 +4,10 @@ use asterism_api::v1;
 use expect_test::expect;
 
 use super::{check, healthy};
+use crate::{
+    health::{Check, examine},
+    view::diagnosis::DiagnosisView,
+};
 
 #[test]
 fn vms_without_their_network_are_a_warning_with_a_command() {
@@ -28,4 +32,18 @@ fn vms_without_their_network_are_a_warning_with_a_command() {
             1 warning, 1 note
         "#]],
     );
+}
+
+#[test]
+fn an_unreachable_pool_is_one_symptom_that_fails_hosts_and_networks() {
+    let mut facts = healthy();
+    facts.seen.as_mut().unwrap().verification.problems = vec![v1::Problem {
+        kind: v1::problem::Kind::PoolUnreachable.into(),
+        severity: v1::problem::Severity::Broken.into(),
+        pools: vec!["p1".into()],
+        ..Default::default()
+    }];
+    for checks in [&[Check::Hosts][..], &[Check::Networks], Check::ALL] {
+        assert_eq!(DiagnosisView::of(checks, examine(&facts)).summary(), "1 critical");
+    }
 }

@@ -69,6 +69,23 @@ for (const [option, lack, alter] of OTHER_VERSIONS) {
   });
 }
 
+test("XO 6.5 and 6.6 get everything but the route with arrays", async (t) => {
+  const { xo, configure, submit } = await installed(t);
+  const register = xo.registerRestRoutes.bind(xo);
+  xo.registerRestRoutes = (routes, base) => {
+    if (JSON.stringify(routes).includes('"type":"array"')) throw new Error("Unsupported type: array");
+    return register(routes, base);
+  };
+  await configure();
+  for (const plugin of [STOCK, OURS]) await xo.call("plugin.load", plugin);
+  await assert.rejects(submit("a b", ["p1"]), BY_ASTERISM);
+  assert.equal(xo.routes.length, 4);
+  const { body } = await xo.rest("GET", "/plugins/asterism/check");
+  assert.match(body.notes.join(), /refuses the REST route POST \/networks: Unsupported type: array/);
+  await xo.call("plugin.unload", OURS);
+  assert.deepEqual(xo.routes, []);
+});
+
 test("all methods are for admins only", async (t) => {
   const { xo } = await loaded(t);
   const names = Object.keys(xo.apiMethods).filter((name) => name.startsWith("asterism."));

@@ -27,12 +27,13 @@ async function gather(checks) {
 }
 
 /** @param {Context} context */
-async function orchestra({ xo, settings }) {
+async function orchestra({ xo, settings, refusedRoutes = [] }) {
   const findings = [];
   if (settings.hookCreation && !xo.apiMethods?.[FORM_METHOD]) {
     findings.push({ problem: "hookCreation: the form needs the plugin sdn-controller; load it, or turn this off" });
   }
   if (!xo.registerRestRoutes) findings.push({ note: "this version of XO has no REST routes for plugins" });
+  for (const route of refusedRoutes) findings.push({ note: `this version of XO refuses the REST route ${route}` });
   return findings;
 }
 

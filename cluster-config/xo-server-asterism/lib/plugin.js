@@ -84,8 +84,16 @@ class Plugin {
     this.#watch(context, this.#hook(context));
     const operations = operationsOf(context, this.#problems);
     for (const operation of operations) this.#undo.push(this.#xo.addApiMethod(operation.name, methodOf(operation)));
-    const removeRoutes = this.#xo.registerRestRoutes?.(operations.map(routeOf), "/plugins/asterism");
-    if (removeRoutes) this.#undo.push(removeRoutes);
+    context.refusedRoutes = [];
+    for (const route of operations.map(routeOf)) {
+      try {
+        const remove = this.#xo.registerRestRoutes?.([route], "/plugins/asterism");
+        if (remove) this.#undo.push(remove);
+      } catch (error) {
+        // XO 6.5 and 6.6 know no arrays in routes. The hooks and methods work without them.
+        context.refusedRoutes.push(`${route.method.toUpperCase()} ${route.endpoint}: ${textOf(error)}`);
+      }
+    }
   }
 
   /** Returns a function that installs the hooks again, and lists their problems. @param {Context} context */

@@ -1,5 +1,6 @@
 // Adds a network's traffic rules again when its tunnels change: a rule covers only the ports that exist when it is
 // added. The tunnels are polled, because an event comes before the ports, and a repaired port has none.
+// No rule ever covers a bonded tunnel; Asterism has an alarm for that.
 "use strict";
 
 const { textOf } = require("./failure.js");

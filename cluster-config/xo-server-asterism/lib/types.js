@@ -56,7 +56,11 @@
 /**
  * The plugin.
  *
- * @typedef {{xo: Xo, client: import("./client.js").Client, settings: import("./settings.js").Settings}} Context
+ * @typedef {object} Context
+ * @property {Xo} xo
+ * @property {import("./client.js").Client} client
+ * @property {import("./settings.js").Settings} settings
+ * @property {string[]} [refusedRoutes] Each with XO's reason.
  *
  * @typedef {object} Hook
  * @property {() => string | undefined} install Can be repeated. Returns why it is impossible in this version of XO.

@@ -14,6 +14,7 @@ use crate::{
     PoolId, PoolInventory, PoolLink, PoolReport, ReencryptedSecret, Refusal, Resilience, SealedSecret,
     SessionId, SettingsChange, Shape, StoredToken, Timestamp, TopologyPlan, Transport, TransportName,
     TunnelMode, Uplinks, Vni, Wiring, XapiAccess, XapiUuid,
+    alarms::{AlarmReport, Delivery, WebhookChange},
     config::{Batch, NetworkIdentity},
     history::Report,
     network::is_default,
@@ -215,6 +216,12 @@ pub enum Operation {
         network: NetworkId,
         epoch: u64,
     },
+    /// The leader has seen the VLAN of a gateway that was stored by name only.
+    BindGateway {
+        network: NetworkId,
+        epoch: u64,
+        gateway: Gateway,
+    },
     /// The leader has seen a VM of the network arrive in a pool that the network does not span.
     ExtendNetwork {
         network: NetworkId,
@@ -237,7 +244,12 @@ pub enum Operation {
     RecordDenied {
         /// The called method, such as `Write`.
         method: String,
+        #[serde(default, skip_serializing_if = "is_default")]
+        subject: String,
+        #[serde(default, skip_serializing_if = "is_default")]
+        details: String,
     },
+    RecordCertificate(crate::KnownCertificate),
     /// Replicas refuse all certificates with this public key from now on.
     RevokeCertificate {
         name: String,
@@ -256,6 +268,10 @@ pub enum Operation {
         epoch: u64,
         report: Box<Report>,
     },
+    RecordAlarms(Box<AlarmReport>),
+    ChangeWebhook(WebhookChange),
+    RecordDelivery(Delivery),
+    RecordSeen(crate::unseen::Seen),
     /// Changes the members of the controllers' cluster.
     ChangeMembers(MemberChange),
     /// Replaces the state with an earlier one of this cluster, and starts a new timeline.

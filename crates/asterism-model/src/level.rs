@@ -131,7 +131,14 @@ features! {
     4, "a gateway to a VLAN", is_about_gateways;
     5 as POOL_LINKS, "BFD timing and events for links between pools", is_about_pool_links;
     5 as SECRET_BFD, "BFD that guests can't forge", |operation| matches!(operation, Operation::SetBfdSecret { .. });
+    5 as ALARMS, "a history of alarms, and webhooks", |operation| matches!(operation, Operation::RecordAlarms(_) | Operation::ChangeWebhook(_) | Operation::RecordDelivery(_));
+    5 as KNOWN_CERTIFICATES, "a list of the certificates in use", |operation| matches!(operation, Operation::RecordCertificate(_));
+    5 as PERSONAL_TOKENS, "join tokens for people", |operation| matches!(operation, Operation::IssueToken { token, .. } if token.person.is_some());
+    5 as DENIED_DETAILS, "details of denied requests in the audit log", |operation| matches!(operation, Operation::RecordDenied { subject, details, .. } if !subject.is_empty() || !details.is_empty());
+    5 as UNSEEN, "alarms for what is still open on a host, and for hosts that never answered", |operation| matches!(operation, Operation::RecordSeen(_));
     5 as SHARED_TUNNELS, "shared tunnels", is_about_sharing;
+    5 as VLAN_PROBES, "probes of a gateway's VLAN", |operation| matches!(operation, Operation::AdoptTopology { changes, .. } if changes.values().any(|plan| !plan.probers.is_empty()));
+    5 as BOUND_GATEWAYS, "gateways that keep to the confirmed VLAN", is_about_bindings;
 
     // No operation needs the rest. An older leader would remove these settings from the hosts' tunnels.
     3 as GUESTS_BFD, "BFD between guests", |_| false;
@@ -144,6 +151,8 @@ features! {
     // An older version would store another state.
     2 as POOLS_REMEMBER, "remembering which XCP-ng pools have had a network", |_| false;
     3 as NUMBERED_BRIDGES, "bridge names that end in a digit", |_| false;
+    5 as DIFFERENCES, "old and new values in events and the audit trail", |_| false;
+    5 as EVENTS_BY_TIMELINE, "numbers of events that a restore does not repeat", |_| false;
     5 as KEPT_DRAINS, "hosts that stay drained when their removal is undone", |_| false;
 }
 
@@ -173,6 +182,15 @@ fn has_description(operation: &Operation) -> bool {
 fn is_about_gateways(operation: &Operation) -> bool {
     matches!(operation, Operation::CreateNetwork(spec) if spec.gateway.is_some())
         || matches!(operation, Operation::UpdateNetwork { change, .. } if change.gateway.is_some())
+}
+
+fn is_about_bindings(operation: &Operation) -> bool {
+    let is_bound = |gateway: &Option<crate::Gateway>| gateway.iter().any(|it| it.confirmed.is_some());
+    matches!(operation, Operation::BindGateway { .. })
+        || matches!(operation, Operation::CreateNetwork(spec) if is_bound(&spec.gateway))
+        || matches!(operation, Operation::UpdateNetwork { change, .. } if change.gateway.iter().any(is_bound))
+        || matches!(operation, Operation::RestoreNetwork { from: Some(from), .. } if is_bound(&from.spec.gateway))
+        || matches!(operation, Operation::RecordInventory { inventory, .. } if inventory.has_networks())
 }
 
 fn is_about_sharing(operation: &Operation) -> bool {

@@ -11,7 +11,11 @@ use serde::{Deserialize, Serialize};
 use crate::{
     AuditEntry, BfdSecret, ClusterId, ClusterSettings, DeletedNetwork, Event, FeatureLevel, Host, HostId,
     HostRef, Membership, Name, NetworkId, NodeId, Pool, PoolId, PrivateNetwork, Reply, RequestId,
-    SealedSecret, SessionId, StoredToken, Topology, history::History, network::is_default, session::Session,
+    SealedSecret, SessionId, StoredToken, Topology,
+    alarms::{Alarms, Webhook},
+    history::History,
+    network::is_default,
+    session::Session,
     shared::Shared,
 };
 
@@ -79,11 +83,19 @@ pub struct NetworkState {
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) deleted: Shared<Vec<DeletedNetwork>>,
     #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) certificates: Shared<BTreeMap<String, crate::KnownCertificate>>,
+    #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) revoked: Shared<BTreeSet<String>>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) tokens: Shared<BTreeMap<String, StoredToken>>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) history: Shared<History>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) unseen: Shared<crate::unseen::Unseen>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) alarms: Shared<Alarms>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) webhooks: Shared<BTreeMap<Name, Webhook>>,
 }
 
 impl NetworkState {
@@ -158,6 +170,11 @@ impl NetworkState {
     /// The most recent events, oldest first.
     pub fn events(&self) -> &VecDeque<Arc<Event>> {
         &self.events
+    }
+
+    /// The sequence number of the newest event or observation.
+    pub fn last_event(&self) -> u64 {
+        self.last_event
     }
 
     /// The most recent audit entries, oldest first.

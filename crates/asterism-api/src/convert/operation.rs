@@ -131,13 +131,19 @@ pub fn operation_to_proto(operation: &Operation) -> Option<Message> {
         | Operation::RecordProtectedPorts { .. }
         | Operation::LimitBfd { .. }
         | Operation::SetBfdMultiplier { .. }
+        | Operation::RecordCertificate(_)
         | Operation::RevokeCertificate { .. }
         | Operation::IssueToken { .. }
         | Operation::UseToken { .. }
+        | Operation::RecordAlarms(_)
+        | Operation::ChangeWebhook(_)
+        | Operation::RecordDelivery(_)
         | Operation::RecordHistory { .. }
+        | Operation::RecordSeen(_)
         | Operation::RecordGuard { .. }
         | Operation::TurnTunnelKeys { .. }
         | Operation::AdoptNetworks { .. }
+        | Operation::BindGateway { .. }
         | Operation::ForgetNetwork { .. }
         | Operation::ExtendNetwork { .. }
         | Operation::ReportDivergence { .. }

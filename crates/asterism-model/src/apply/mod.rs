@@ -6,6 +6,7 @@
 
 mod access;
 mod adoption;
+mod alarms;
 mod audit;
 mod batch;
 mod clock;
@@ -22,6 +23,7 @@ pub mod timeline;
 mod topology;
 mod trunk;
 mod undo;
+mod unseen;
 
 use std::sync::Arc;
 
@@ -33,6 +35,7 @@ use crate::{
     ClusterId, ClusterIdentity, Command, Effect, Event, EventKind, FeatureLevel, MemberChange, Name,
     NetworkState, NodeId, Operation, ReencryptedSecret, Refusal, Reply, RequestId, SealedSecret, SessionId,
     SettingsChange, SharedEvent, Timestamp,
+    config::Before,
     event::MAX_EVENTS,
     session::{MAX_IDLE_MS, MAX_SESSIONS, Session},
 };
@@ -53,7 +56,7 @@ impl NetworkState {
         match self.admit(request) {
             Err(refusal) => {
                 let reply = Reply::Refused(refusal);
-                self.audit_change(command, &reply);
+                self.audit_change(command, &reply, Vec::new());
                 reply
             }
             // The audit trail already has this request.
@@ -85,8 +88,9 @@ impl NetworkState {
     }
 
     fn execute_for(&mut self, command: &Command) -> Reply {
+        let before = self.before_audit(command);
         let reply = self.execute(&command.operation);
-        self.audit_change(command, &reply);
+        self.audit_change(command, &reply, before);
         reply
     }
 
@@ -99,12 +103,28 @@ impl NetworkState {
 
     fn carry_out(&mut self, operation: &Operation) -> Applied {
         let last_known = self.last_network;
+        let before = unseen::Before::of(self, operation);
         let effect = self.dispatch(operation)?;
         self.regroup(last_known);
+        if let Some(before) = before {
+            self.follow_unseen(before);
+        }
         Ok(effect)
     }
 
+    /// Makes the change, and adds its difference to its event.
     fn dispatch(&mut self, operation: &Operation) -> Applied {
+        let (before, last) = (Before::of(self, operation), self.last_event);
+        let effect = self.call_handler(operation)?;
+        let Some(difference) = before.map(|before| before.difference(self)) else { return Ok(effect) };
+        let mut recorded = self.events.iter_mut().rev().take_while(|event| event.sequence > last);
+        if let Some(event) = recorded.find(|event| lacks_values(&event.kind)) {
+            Arc::make_mut(event).difference = difference;
+        }
+        Ok(effect)
+    }
+
+    fn call_handler(&mut self, operation: &Operation) -> Applied {
         let is_init = matches!(operation, Operation::InitCluster { .. });
         if self.cluster.is_none() && !is_init {
             return Err(Refusal::NotInitialised);
@@ -163,12 +183,16 @@ impl NetworkState {
             Operation::Batch(batch) => self.apply_batch(batch),
             Operation::AdoptNetworks { networks } => self.adopt_networks(networks),
             Operation::ReleaseNetwork { network } => self.release_network(network),
+            Operation::BindGateway { network, epoch, gateway } => {
+                self.bind_gateway(*network, *epoch, gateway)
+            }
             Operation::ForgetNetwork { network, epoch } => self.forget_network(*network, *epoch),
             Operation::ExtendNetwork { network, pool, transport, epoch } => {
                 self.extend_network(*network, *pool, transport, *epoch)
             }
             Operation::MoveCenter { network, host } => self.move_center(network, host),
             Operation::MovePoolCenter { network, pool } => self.move_pool_center(network, pool),
+            Operation::RecordCertificate(certificate) => Ok(self.record_certificate(certificate)),
             Operation::RevokeCertificate { name, key_id } => self.revoke_certificate(name, key_id),
             Operation::IssueToken { id, token } => self.issue_token(id, token),
             Operation::UseToken { id, attempt, now } => Ok(self.use_token(id, attempt, *now)),
@@ -177,6 +201,10 @@ impl NetworkState {
                 self.record_history(report);
                 Ok(Effect::Done)
             }
+            Operation::RecordAlarms(report) => self.record_alarms(report),
+            Operation::ChangeWebhook(change) => self.change_webhook(change),
+            Operation::RecordDelivery(delivery) => self.record_delivery(delivery),
+            Operation::RecordSeen(seen) => self.record_seen(seen),
             Operation::ChangeMembers(change) => self.change_members(change),
             Operation::RestoreState { state, members } => self.restore(state, members),
             Operation::RecoverCluster { survivor, lost } => self.recover(*survivor, lost),
@@ -300,11 +328,23 @@ impl NetworkState {
 
     fn record_shared(&mut self, kind: EventKind, shared: Option<SharedEvent>) {
         self.last_event = self.last_event.saturating_add(1);
-        self.events.push_back(Arc::new(Event { sequence: self.last_event, at: self.clock, shared, kind }));
+        let (sequence, at, difference) = (self.last_event, self.clock, String::new());
+        self.events.push_back(Arc::new(Event { sequence, at, shared, difference, kind }));
         while self.events.len() > MAX_EVENTS {
             self.events.pop_front();
         }
     }
+}
+
+fn lacks_values(kind: &EventKind) -> bool {
+    matches!(
+        kind,
+        EventKind::NetworkCreated { .. }
+            | EventKind::NetworkUpdated { .. }
+            | EventKind::NetworkRestored { .. }
+            | EventKind::PoolAccessChanged { .. }
+            | EventKind::SettingsChanged { .. }
+    )
 }
 
 fn exhausted(what: &str) -> Refusal {

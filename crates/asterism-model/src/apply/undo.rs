@@ -33,6 +33,31 @@ impl NetworkState {
         self.deleted.push(deleted);
     }
 
+    /// The networks that can be restored, oldest first.
+    pub fn deleted(&self) -> &[DeletedNetwork] {
+        &self.deleted
+    }
+
+    fn deleted_name(&self, id: NetworkId) -> Option<&Name> {
+        self.deleted.iter().find(|it| it.identity.id == id).map(|it| &it.spec.name)
+    }
+
+    /// The name of a network that exists or can be restored; else its id.
+    pub fn last_name(&self, id: NetworkId) -> String {
+        let name = self.networks.get(&id).map(|it| &it.name).or_else(|| self.deleted_name(id));
+        name.map_or_else(|| id.to_string(), Name::to_string)
+    }
+
+    /// The commands that bring a deleted network back, if the state remembers it.
+    pub fn how_to_restore(&self, id: NetworkId) -> Option<String> {
+        let name = self.deleted_name(id)?;
+        let restore = format!("`asterctl network restore {name}`");
+        Some(match self.network_named(name) {
+            Some(_) => format!("`asterctl network rename {name} NAME`, then {restore}"),
+            None => restore,
+        })
+    }
+
     /// A deleted network without the pools and preferred hosts that have been removed since.
     pub fn restorable(&self, deleted: &DeletedNetwork) -> DeletedNetwork {
         let mut spec = deleted.spec.clone();

@@ -66,6 +66,18 @@ impl Identity {
         })
     }
 
+    /// The exported networks whose names stand for other networks in a state of the same cluster.
+    pub fn replaced_in(&self, state: &NetworkState) -> Vec<(&Name, NetworkId)> {
+        if state.cluster().is_none_or(|cluster| cluster.id != self.cluster_id) {
+            return Vec::new();
+        }
+        let replaced = state.networks.values().filter_map(|network| {
+            let (name, exported) = self.networks.get_key_value(&network.name)?;
+            (exported.id != network.id).then_some((name, exported.id))
+        });
+        replaced.collect()
+    }
+
     /// Refuses values that no export contains.
     pub(super) fn check(&self) -> Result<(), String> {
         if self.timeline > MAX_TIMELINE {

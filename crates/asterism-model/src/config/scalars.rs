@@ -3,7 +3,7 @@
 use std::fmt;
 
 use serde::{
-    Deserializer,
+    Deserialize as _, Deserializer,
     de::{Error, Unexpected, Visitor},
 };
 
@@ -62,6 +62,16 @@ pub(crate) fn required<'de, D: Deserializer<'de>, T: Scalar>(deserializer: D) ->
     optional(deserializer)?.ok_or_else(|| Error::invalid_type(Unexpected::Other("null"), &T::EXPECTED))
 }
 
+/// For a field that may be omitted, but not empty: an unset variable must not select a dangerous default.
+pub(crate) fn present<'de, D: Deserializer<'de>, T: Scalar>(deserializer: D) -> Result<Option<T>, D::Error> {
+    required(deserializer).map(Some)
+}
+
+/// Reads null as the empty text. Drops the line break with which YAML's `>` and `|` end a text.
+pub(crate) fn text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
+    Ok(Option::<String>::deserialize(deserializer)?.unwrap_or_default().trim_end_matches('\n').into())
+}
+
 /// Takes any scalar as its text, and null as none.
 struct Text(&'static str);
 
@@ -86,6 +96,11 @@ impl Visitor<'_> for Text {
 
     fn visit_u64<E>(self, number: u64) -> Result<Self::Value, E> {
         Ok(Some(number.to_string()))
+    }
+
+    /// YAML reads `0120` as such a number, and its text is lost.
+    fn visit_f64<E: Error>(self, _: f64) -> Result<Self::Value, E> {
+        Err(E::custom(format_args!("the number has a leading zero or a point; expected {}", self.0)))
     }
 
     fn visit_i64<E>(self, number: i64) -> Result<Self::Value, E> {

@@ -129,7 +129,7 @@ pub struct TransportConfig {
 pub struct NetworkConfig {
     pub name: Name,
     /// One line of free text. XCP-ng pools show it.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(default, skip_serializing_if = "is_default", deserialize_with = "scalars::text")]
     #[schemars(length(max = MAX_DESCRIPTION))]
     pub description: String,
     /// Can't be changed.

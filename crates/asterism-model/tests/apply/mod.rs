@@ -15,3 +15,4 @@ mod timeline;
 mod transcripts;
 mod trunk;
 mod undo;
+mod unseen;

@@ -96,6 +96,14 @@ const COMMANDS: &[(&str, &str)] = &[
     ("delete_network", "delete n1"),
     ("restore_network", "undelete n1"),
     ("rename_network", "rename n1 n2"),
+    (
+        "bind_gateway",
+        r#"json {"bind_gateway":{"network":7,"epoch":9,"gateway":{"pool":"x","bridge":"xapi1","confirmed":{"tag":120,"uuid":"00000000-0000-0000-0000-000000000001","label":"Office"}}}}"#,
+    ),
+    (
+        "record_inventory_networks",
+        "inventory x9 epoch=3 a#1@10.0.0.1,ip:xapi1,nic:xenbr2:eno2 net=xapi1:Office:1:120",
+    ),
     ("limit_bfd", r#"json {"limit_bfd":{"host":7,"epoch":9,"min_ms":300}}"#),
     ("set_bfd_multiplier", r#"json {"set_bfd_multiplier":{"link":[1,2],"epoch":9,"multiplier":10}}"#),
     ("set_bfd_secret", r#"json {"set_bfd_secret":{"secret":[7,7,7,7,7,7,7,7,7,7,7,7,7,7,7,7]}}"#),
@@ -103,11 +111,21 @@ const COMMANDS: &[(&str, &str)] = &[
         "record_history_of_pools",
         r#"json {"record_history":{"epoch":1,"report":{"number":1,"begun":[],"ended":[{"unreachable":1},{"unseen":1},{"apart":[1,2]}],"of_outages":[],"of_vms":[]}}}"#,
     ),
+    ("record_seen", r#"json {"record_seen":{"epoch":1,"answered":[3],"closed":{"7":[1,2]}}}"#),
     ("revoke_certificate", r#"json {"revoke_certificate":{"name":"bob","key_id":"ab"}}"#),
     (
         "issue_token",
         r#"json {"issue_token":{"id":"cd","token":{"node":2,"expires":9000,"secret":"ef","used_by":null}}}"#,
     ),
+    (
+        "record_certificate",
+        r#"json {"record_certificate":{"key_id":"ab","name":"node2","holder":{"node":2},"starts":1000,"ends":9000}}"#,
+    ),
+    (
+        "issue_token_person",
+        r#"json {"issue_token":{"id":"cd","token":{"node":null,"expires":9000,"secret":"ef","used_by":null,"person":{"key_id":"ab","name":"bob","holder":{"caller":"viewer"},"starts":1000,"ends":9000}}}}"#,
+    ),
+    ("record_denied_details", r#"json {"record_denied":{"method":"Write","subject":"x1","details":"{}"}}"#),
     ("use_token", r#"json {"use_token":{"id":"cd","attempt":"01","now":1000}}"#),
     (
         "record_history",

@@ -1,0 +1,68 @@
+//! The state remembers each removed way in until a leader has seen it closed.
+
+use asterism_model::{NetworkState, Operation, decode_state, encode_state};
+use asterism_testkit::model::{World, script};
+
+/// Host 4 has never answered.
+const LAB: &str = r#"init lab
+    claim c1
+    level 5
+    keys 00 first
+    pool p1
+    pool p2
+    host p1/a 10.0.0.1
+    host p1/b 10.0.0.2
+    host p2/c 10.0.0.3
+    host p2/new 10.0.0.4
+    json {"record_seen":{"epoch":1,"answered":[1,2,3],"closed":{}}}
+    network n p1 p2 mtu=1300 gateway=p1:site:120:clear"#;
+
+fn after(lines: &str) -> NetworkState {
+    World::of(&format!("{LAB}\n{lines}")).state
+}
+
+/// The hosts of each opening.
+fn open(state: &NetworkState) -> Vec<Vec<u32>> {
+    state.unseen().openings.values().map(|it| it.hosts.iter().map(|host| host.0).collect()).collect()
+}
+
+#[test]
+fn each_removal_is_open_until_it_is_undone() {
+    for (removal, hosts, undo) in [
+        ("update n gateway=-", &[1, 2][..], "update n gateway=p1:site:120"),
+        ("delete n", &[1, 2], "undelete n"),
+        ("update n remove=p2", &[1, 2, 3], "update n set=p2:lan"),
+        ("update n encrypted=yes", &[1, 2, 3], "update n encrypted=no"),
+        ("remove p1/b", &[1, 3], "enable p1/b"),
+    ] {
+        assert_eq!(open(&after(removal)), [hosts], "{removal}");
+        assert!(open(&after(&format!("{removal}\n{undo}"))).is_empty(), "{undo}");
+    }
+    assert!(open(&after("update n mtu=1200\nnetwork m p1\ndelete m")).is_empty());
+}
+
+#[test]
+fn a_report_closes_only_its_own_opening_and_needs_the_current_epoch() {
+    let close = "update n gateway=-";
+    let report = r#"json {"record_seen":{"epoch":1,"answered":[],"closed":{"1":[1]}}}"#;
+    assert_eq!(open(&after(&format!("{close}\n{report}\n{report}"))), [[2]]);
+    assert_eq!(open(&after(&format!("{close}\nupdate n gateway=p1:site:120\n{close}\n{report}"))), [[1, 2]]);
+    let state = after(&format!("{close}\nclaim c2"));
+    assert!(state.after(&script::parse(report, &state).operation).is_err());
+}
+
+#[test]
+fn a_restore_keeps_the_openings_of_both_states_and_adds_its_own() {
+    let backup = after("update n remove=p2\nnetwork x p1 gateway=p1:site:9\ndelete x").for_restore().into();
+    let current = after("network m p2 gateway=p2:site:7\ndelete m\nnetwork o p1 gateway=p1:site:8");
+    let restored = current.after(&Operation::RestoreState { state: backup, members: [].into() }).unwrap();
+    assert_eq!(open(&restored), [&[3][..], &[1, 2, 3, 4], &[1, 2], &[1, 2]]);
+}
+
+#[test]
+fn the_stored_form_stays() {
+    let state = after("update n remove=p2 encrypted=yes gateway=-\nremove p1/b force");
+    assert_eq!(decode_state(&encode_state(&state)).unwrap(), state);
+    expect_test::expect_file!["../stored_v1/unseen.json"]
+        .assert_eq(&serde_json::to_string(state.unseen()).unwrap());
+}

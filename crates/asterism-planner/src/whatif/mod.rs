@@ -14,6 +14,7 @@
 //! evidence ([`HealthTimeouts`]), the loss of sessions and of the leader ([`Delays`], [`Kill`]),
 //! `timing::PROGRAMMING` and `timing::BFD_START`.
 
+mod change;
 mod reach;
 mod trial;
 
@@ -27,6 +28,7 @@ use asterism_model::{HostId, NetworkId, NetworkState, PoolId, PrivateNetwork, Re
 use crate::{
     Evidence, HealthTimeouts, Targets, budget::Noticed, links::Fabric, participants::Participants, timing,
 };
+pub use change::{Loss, PathLosses, path_losses};
 use reach::{Damage, Reach, VLAN};
 use trial::Trial;
 
@@ -180,27 +182,16 @@ impl NetworkFailure<'_> {
         let of_network = || self.members.of_network(network).map(|host| host.id);
         let died = |host: &HostId| !self.before.dead.contains(host) && self.after.dead.contains(host);
         let living: Vec<HostId> = of_network().filter(|host| !self.after.dead.contains(host)).collect();
-        let fabrics = [Fabric::of(self.members, network), Fabric::of(members_after, network)];
-        let [fabric, fabric_after] = [fabrics[0].as_ref(), fabrics[1].as_ref()];
+        let fabric = Fabric::of(self.members, network);
+        let fabric = fabric.as_ref();
 
         if let Some(mesh) = fabric.filter(|fabric| fabric.topology().is_mesh()) {
             return self.forecast_mesh(mesh, of_network().filter(died).collect());
         }
 
-        let observed = fabric.zip(evidence).map(|(fabric, seen)| Reach::observed(fabric, network.id, seen));
-        let before = Reach::of(fabric, self.members, network, self.before, observed.as_ref()).with_vlan(
-            fabric,
-            evidence,
-            self.before,
-        );
-        let at_once = before.without(self.after);
-        let healed = Reach::of(fabric, self.members, network, self.after, Some(&before))
-            .with_vlan(fabric, evidence, self.after);
-        let elected = Reach::of(fabric_after, members_after, network, self.after, Some(&healed)).with_vlan(
-            fabric_after,
-            evidence,
-            self.after,
-        );
+        let [before, at_once, healed] =
+            Reach::until_election(self.members, network, evidence, [self.before, self.after]);
+        let elected = Reach::settled(members_after, network, evidence, self.after, Some(&healed));
 
         let pairs = before.pairs(&living);
         let (kept, by_switches) = (at_once.pairs(&living), healed.pairs(&living));

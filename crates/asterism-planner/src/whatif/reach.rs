@@ -55,8 +55,39 @@ pub(super) struct Reach {
 }
 
 impl Reach {
+    /// The paths before new damage, right after it, and once the bonds have switched.
+    pub fn until_election(
+        members: &Participants<'_>,
+        network: &PrivateNetwork,
+        evidence: Option<&Evidence>,
+        [old, new]: [&Damage; 2],
+    ) -> [Self; 3] {
+        let fabric = Fabric::of(members, network);
+        let observed = fabric.zip(evidence).map(|(fabric, seen)| Self::observed(&fabric, network.id, seen));
+        let before = Self::settled(members, network, evidence, old, observed.as_ref());
+        let (at_once, healed) =
+            (before.without(new), Self::settled(members, network, evidence, new, Some(&before)));
+        [before, at_once, healed]
+    }
+
+    /// The paths once all hosts have the choices of this state, and have noticed the damage.
+    pub fn settled(
+        members: &Participants<'_>,
+        network: &PrivateNetwork,
+        evidence: Option<&Evidence>,
+        damage: &Damage,
+        before: Option<&Self>,
+    ) -> Self {
+        let fabric = Fabric::of(members, network);
+        Self::of(fabric.as_ref(), members, network, damage, before).with_vlan(
+            fabric.as_ref(),
+            evidence,
+            damage,
+        )
+    }
+
     /// The uplinks that the bonds report as active. A bond stays on its backup after a failure has ended.
-    pub fn observed(fabric: &Fabric<'_>, network: NetworkId, evidence: &Evidence) -> Self {
+    fn observed(fabric: &Fabric<'_>, network: NetworkId, evidence: &Evidence) -> Self {
         let active = fabric.links().into_iter().filter_map(|(host, uplinks)| {
             Some((host, uplinks.into_iter().find(|uplink| evidence.sends_by(network, host, *uplink))?))
         });
@@ -64,7 +95,7 @@ impl Reach {
     }
 
     /// Each host uses what it used before, if that works, else the first that does.
-    pub fn of(
+    fn of(
         fabric: Option<&Fabric<'_>>,
         members: &Participants<'_>,
         network: &PrivateNetwork,
@@ -91,7 +122,7 @@ impl Reach {
     }
 
     /// Lets the live gateways without another uplink use the VLAN.
-    pub fn with_vlan(
+    fn with_vlan(
         mut self,
         fabric: Option<&Fabric<'_>>,
         evidence: Option<&Evidence>,
@@ -112,7 +143,7 @@ impl Reach {
     }
 
     /// The state right after the failure, before it is detected.
-    pub fn without(&self, damage: &Damage) -> Self {
+    fn without(&self, damage: &Damage) -> Self {
         let left = self.active.iter().filter(|(host, uplink)| damage.spares(**host, **uplink));
         Self { active: left.map(|(host, uplink)| (*host, *uplink)).collect() }
     }
@@ -138,15 +169,35 @@ impl Reach {
         sizes.values().map(|size| size * (size - 1) / 2).sum()
     }
 
+    /// The hosts that reach the VLAN here and not there.
+    pub fn off_vlan(&self, there: &Self, hosts: &[HostId]) -> BTreeSet<HostId> {
+        hosts.iter().copied().filter(|host| self.top(*host) == VLAN && there.top(*host) != VLAN).collect()
+    }
+
+    /// The hosts that reach there at most half of the group that they belong to here.
+    pub fn split_off(&self, there: &Self, hosts: &[HostId]) -> BTreeSet<HostId> {
+        let mut found = BTreeSet::new();
+        for parts in self.parts(there, hosts) {
+            let total: usize = parts.values().map(Vec::len).sum();
+            found.extend(parts.into_values().filter(|part| part.len() * 2 <= total).flatten());
+        }
+        found
+    }
+
+    /// For each group of hosts that reach one another here, the parts into which it falls there.
+    fn parts(&self, there: &Self, hosts: &[HostId]) -> impl Iterator<Item = BTreeMap<HostId, Vec<HostId>>> {
+        let mut groups: BTreeMap<HostId, BTreeMap<HostId, Vec<HostId>>> = BTreeMap::new();
+        for host in hosts {
+            groups.entry(self.top(*host)).or_default().entry(there.top(*host)).or_default().push(*host);
+        }
+        groups.into_values()
+    }
+
     /// Some pairs that reach one another here and not there.
     pub fn parted(&self, there: &Self, hosts: &[HostId]) -> Vec<[HostId; 2]> {
-        let mut parts: BTreeMap<HostId, BTreeMap<HostId, HostId>> = BTreeMap::new();
-        for host in hosts {
-            parts.entry(self.top(*host)).or_default().entry(there.top(*host)).or_insert(*host);
-        }
         let mut found = Vec::new();
-        for firsts in parts.values() {
-            let mut firsts: Vec<HostId> = firsts.values().copied().collect();
+        for parts in self.parts(there, hosts) {
+            let mut firsts = Vec::from_iter(parts.values().filter_map(|part| part.first().copied()));
             firsts.sort_unstable();
             found.extend(firsts.iter().skip(1).filter_map(|host| Some(way(*firsts.first()?, *host))));
         }

@@ -36,6 +36,7 @@ pub mod target;
 mod testing;
 pub mod tick;
 pub mod timing;
+pub mod unseen;
 pub mod verify;
 pub mod vms;
 pub mod vni;

@@ -54,7 +54,8 @@ pub struct UnservedVms {
 /// Why a network does not connect a pool's VMs.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Why {
-    Deleted,
+    /// Holds the commands that restore it, if any.
+    Deleted(Option<String>),
     /// The network does not span the pool. Holds the likely transport, if any.
     NotSpanned(Option<TransportName>),
     PoolRemoved,
@@ -116,7 +117,7 @@ impl Leftover<'_> {
         let why = match network {
             _ if self.is_pool_removed() => Why::PoolRemoved,
             Some(network) => Why::NotSpanned(likely_transport(self.state, self.pool, network, observed)),
-            None => Why::Deleted,
+            None => Why::Deleted(self.state.how_to_restore(self.id)),
         };
         UnservedVms {
             network: network.map_or_else(|| self.network.label.clone(), |network| network.name.to_string()),
@@ -154,12 +155,12 @@ impl UnservedVms {
                 let transport = transport.as_ref().map_or("TRANSPORT", TransportName::as_str);
                 format!("`asterctl network update {network} --pool {pool}:{transport}` connects them")
             }
-            Why::Deleted if self.has_snapshots => {
-                "move these interfaces to another network, or delete them; for those of a snapshot, delete \
-                 the snapshot"
-                    .to_owned()
+            Why::Deleted(restore) => {
+                let mut remedy = "move these interfaces to another network, or delete them".to_owned();
+                remedy.extend(self.has_snapshots.then_some("; for those of a snapshot, delete the snapshot"));
+                remedy.extend(restore.iter().map(|restore| format!("; or connect them again: {restore}")));
+                remedy
             }
-            Why::Deleted => "move these interfaces to another network, or delete them".to_owned(),
             Why::PoolRemoved => {
                 format!("unplug these interfaces, or `asterctl pool remove {pool} --force`")
             }
@@ -176,7 +177,7 @@ impl fmt::Display for UnservedVms {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { network, pool, why, vms, has_snapshots: _ } = self;
         match why {
-            Why::Deleted => write!(f, "network {network} is deleted, and {vms} on it"),
+            Why::Deleted(_) => write!(f, "network {network} is deleted, and {vms} on it"),
             Why::NotSpanned(_) => write!(f, "network {network} does not span pool {pool}, and {vms} on it"),
             Why::PoolRemoved => write!(f, "pool {pool} is removed, and {vms} on its network {network}"),
         }

@@ -68,6 +68,8 @@ fn verify_within(state: &NetworkState, view: View<'_>, scope: &Scope) -> Verific
         inspector.inspect_network(network);
     }
     inspector.inspect_guest_tags();
+    inspector.inspect_openings();
+    inspector.inspect_stranded();
     inspector.inspect_pools(owners);
     inspector.found.problems.iter_mut().for_each(|problem| checked.resolve(problem));
     inspector.found.problems.sort();
@@ -236,6 +238,10 @@ impl Inspector<'_> {
         let mut conflicts = lane.conflicts.clone();
         conflicts.retain(|why| !lane.evidence.blocked_networks.values().any(|blocked| blocked == why));
         conflicts.retain(|why| *self.scope == Scope::All || in_scope.iter().any(|it| it.to_string() == *why));
+        for explained in in_scope.iter().filter(|it| self.is_about_stranded(id, it)).map(Conflict::to_string)
+        {
+            conflicts.retain(|why| *why != explained);
+        }
         for why in conflicts {
             self.report(Severity::Degraded, Kind::Blocked, Place::host(id), format!("{label}: {why}"));
         }
@@ -303,12 +309,14 @@ impl Inspector<'_> {
     }
 }
 
+mod binding;
 mod checked;
 mod gateway;
 mod links;
 mod pending;
 mod pools;
 mod problem;
+mod removals;
 mod shared;
 mod slowed;
 mod stars;

@@ -128,6 +128,10 @@ pub enum Kind {
     Exposed,
     /// Hosts drop frames with a VM's own VLAN tag in shared tunnels.
     GuestTags,
+    /// A host has not shown the end of a way in that an operator has removed.
+    StillOpen,
+    /// VMs are on a network that was deleted, or taken from their host.
+    Stranded,
 }
 
 /// The subject of a finding.

@@ -3,6 +3,7 @@
 //! Queries read the pictures that the leader has anyway. No plan depends on the inventory.
 
 mod event;
+mod stranded;
 mod tracker;
 
 use std::{
@@ -18,6 +19,7 @@ use asterism_model::{
 use crate::LaneStatus;
 
 pub use event::{DuplicateMac, VmChange, VmEvent};
+pub use stranded::{Removal, Stranded, stranded};
 pub use tracker::VmTracker;
 
 /// An interface of a VM on a network.

@@ -398,6 +398,7 @@ fn one_network_of_several_is_looked_at_alone() {
 
 mod mesh;
 mod outages;
+mod removals;
 mod shared;
 mod sites;
 mod traffic;

@@ -43,6 +43,8 @@ pub struct Lane {
     lags_since: Option<Tick>,
     /// Whether the log has confirmed our leadership since the host was first seen without a fence.
     is_confirmed: bool,
+    /// Whether the lane was ready when it lost its session.
+    was_ready: bool,
     /// The greatest revision of any fence that was sent.
     sent_revision: u64,
     holding: Holding,
@@ -69,6 +71,7 @@ impl Lane {
             picture: None,
             lags_since: None,
             is_confirmed: false,
+            was_ready: false,
             sent_revision: 0,
             holding: Holding::default(),
             agenda: Scope::All,
@@ -112,7 +115,10 @@ impl Lane {
         // A host with a new picture is alive.
         let evidence =
             HostEvidence { session, paths, agreeing_since, given_up: None, ..self.evidence.clone() };
-        let has_other_vlans = self.picture.as_ref().is_some_and(|it| it.site_bridges != picture.site_bridges);
+        let has_other_vlans = self
+            .picture
+            .as_ref()
+            .is_some_and(|it| it.site_bridges != picture.site_bridges || it.probes() != picture.probes());
         let is_news = evidence != self.evidence || has_other_vlans;
         self.lags_since = picture.lags.then(|| self.lags_since.unwrap_or(now));
         self.evidence = evidence;
@@ -130,7 +136,7 @@ impl Lane {
             self.picture.iter().chain([&picture]).flat_map(|picture| picture.tunnels().assumptions());
         assumed.for_each(|((network, _), _)| self.agenda.add(*network));
         if lagged && !picture.lags {
-            self.agenda.extend(Scope::Networks(picture.unfinished().collect()));
+            self.agenda.extend(Scope::Networks(picture.unfinished().chain(picture.half_patched()).collect()));
         }
         let is_same_fence = self.stored_fence() == picture.fence;
         if !is_same_fence {
@@ -231,6 +237,7 @@ impl Lane {
     /// The session is lost. Returns whether this is new.
     pub fn lose_session(&mut self, why: String, now: Tick) -> bool {
         self.given_up_alive = None;
+        self.was_ready = self.is_exact();
         self.phase = Phase::Disconnected;
         self.is_confirmed = false;
         self.last_error = Some(why.clone());

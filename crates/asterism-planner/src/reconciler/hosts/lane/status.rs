@@ -20,6 +20,8 @@ pub struct LaneStatus {
     pub evidence: HostEvidence,
     /// The latest picture. If the session is lost, the last known content of the host.
     pub picture: Option<Arc<ObservedHost>>,
+    /// Whether `picture` shows all that any leader has written or can still write, also without a session.
+    pub is_exact: bool,
     pub tunnels: Arc<TunnelTable>,
     /// Since when the switch has not applied the rows, as far as this leader knows.
     pub lags_since: Option<Tick>,
@@ -50,6 +52,10 @@ impl LaneStatus {
 }
 
 impl Lane {
+    pub(super) fn is_exact(&self) -> bool {
+        self.is_ready() || self.phase == Phase::Disconnected && self.was_ready
+    }
+
     /// `waits` are the networks in which it waits for a host that responds.
     pub fn status(&self, host: HostId, revision: u64, waits: impl Iterator<Item = NetworkId>) -> LaneStatus {
         let Postponed { leaving, steered, .. } = &self.postponed;
@@ -60,6 +66,7 @@ impl Lane {
             evidence: self.evidence.clone(),
             picture: self.picture.as_ref().map(|picture| Arc::clone(picture.shown())),
             tunnels: self.picture.as_ref().map(|picture| Arc::clone(picture.tunnels())).unwrap_or_default(),
+            is_exact: self.is_exact(),
             lags_since: self.lags_since,
             settled_at: (self.is_settled() && waits.is_empty()).then_some(revision),
             waits_in: (self.is_ready() && self.agenda.is_empty()).then_some(waits),

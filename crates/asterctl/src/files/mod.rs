@@ -79,6 +79,7 @@ impl Files {
             {
                 files.add(source, number, document)?;
             }
+            files.check_empty_keys(source)?;
         }
         if files.configuration.resources().next().is_none() {
             return Err(usage(
@@ -104,6 +105,28 @@ impl Files {
     pub fn explain(&self, resource: &Resource, message: String) -> String {
         let source = self.origins.get(resource).map(|origin| self.sources[origin.source].text.as_str());
         Pasted::explain(message, source.unwrap_or_default())
+    }
+
+    /// A template leaves a key empty if its variable is not set. That must not remove anything, or select a
+    /// default that is hard to take back.
+    fn check_empty_keys(&mut self, source: usize) -> Result<()> {
+        for (path, at) in position::empty_keys(&self.sources[source]) {
+            let (key, expected) = match Vec::from_iter(path.iter().map(String::as_str))[..] {
+                [key @ ("pools" | "hosts" | "networks")] => {
+                    self.gaps.push(format!("{at}: `{key}` has no value, not even `[]`"));
+                    continue;
+                }
+                [key @ "identity"] => (key, "the section of `asterctl export`"),
+                ["settings", key @ "mode"] => (key, "`active` or `read_only`"),
+                ["pools", _, key @ "xapi"] => (key, "`addresses` and `trust`"),
+                ["hosts", _, key @ "datapath"] => (key, "`system` or `netdev`"),
+                ["hosts", _, "transports", _, key @ "outside"] => (key, "an IP address"),
+                ["networks", _, key @ "gateway"] => (key, "`pool` and `bridge`"),
+                _ => continue,
+            };
+            return Err(usage(format!("{at}: `{key}` has no value; expected {expected}, or no such key")));
+        }
+        Ok(())
     }
 
     fn position(&self, origin: &Origin, field: &str) -> String {

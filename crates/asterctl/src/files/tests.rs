@@ -114,8 +114,8 @@ fn errors_give_line_and_column() {
         a.yaml:5:3: unknown field `mut`, expected one of `name`, `description`, `encapsulation`, `mtu`, `requested_vni`, `shape`, `resilience`, `detection`, `is_encrypted`, `authentication`, `pools`, `preferred_pool`, `gateway`, `tunnels`
         a.yaml:6:3: duplicate mapping key `mtu` is not allowed here
         a.yaml:5:8: `70000` is not valid; expected a whole number up to 65535, without unit, separators or leading zeros
-        a.yaml:5:3: invalid type: floating point `1400.0`, expected a whole number up to 65535, without unit, separators or leading zeros
-        a.yaml:5:3: invalid type: floating point `1400.0`, expected a whole number up to 65535, without unit, separators or leading zeros
+        a.yaml:5:3: the number has a leading zero or a point; expected a whole number up to 65535, without unit, separators or leading zeros
+        a.yaml:5:3: the number has a leading zero or a point; expected a whole number up to 65535, without unit, separators or leading zeros
         a.yaml:5:8: invalid type: map, expected a whole number up to 65535, without unit, separators or leading zeros
         a.yaml:5:8: no anchor of this name precedes the alias in its document
         a.yaml:6:8: no value, expected `stars` or `mesh`
@@ -125,7 +125,7 @@ fn errors_give_line_and_column() {
         a.yaml:6:18: `1,000` is not valid; expected a whole number from 1 to 16777215, without separators or leading zeros
         a.yaml:6:17: `maybe` is not valid; expected true or false
         a.yaml:7:9: expected `key: value` pairs, with an ordinary space after each colon
-        a.yaml:4:9: while scanning a plain scalar, found a tab
+        a.yaml:5:1: this line is indented with a tab; expected spaces
         a.yaml:4:9: `dark blue` is not a name: expected 1 to 63 of the letters a to z and A to Z, digits, `.`, `_` and `-`, beginning with a letter or digit
         a.yaml:4:16: unsupported tag `!vault`
         a.yaml:8:5: duplicate mapping key `p1` is not allowed here
@@ -140,6 +140,33 @@ fn errors_give_line_and_column() {
         a.yaml:6:5: password_env: the variable ASTERISM_TEST_UNSET is not set
         the input defines nothing; expected `settings`, `pools`, `hosts` or `networks`
     "#]].assert_eq(&errors.concat());
+}
+
+#[test]
+fn an_empty_value_removes_nothing() {
+    let host = "hosts:\n- name: p1/a\n ";
+    for lines in [
+        "  gateway:",
+        "identity:",
+        "settings:\n  mode:",
+        "---\npools:\n- name: x\n  xapi:",
+        &format!("{host} datapath:"),
+        &format!("{host} transports:\n    lan:\n      address: 10.0.0.1\n      outside:"),
+    ] {
+        let error = read(format!("{SAMPLE}{lines} # none\n")).err().expect(lines);
+        assert!(error.contains("` has no value; expected "), "{error}");
+        read(format!("{SAMPLE}{lines} null\n")).unwrap();
+    }
+    let is_complete = |line| read(format!("{SAMPLE}{line}")).unwrap().require_all().is_ok();
+    assert!(is_complete("hosts: []") && !is_complete("hosts:"));
+}
+
+#[test]
+fn a_description_may_be_folded_and_a_fence_is_named() {
+    let files = read(format!("{SAMPLE}  description: >\n    Web\n    servers\n")).unwrap();
+    assert_eq!(files.configuration.networks[0].description, "Web servers");
+    let error = read(format!("```yaml\n{SAMPLE}```\n")).err().unwrap();
+    assert_eq!(error, "a.yaml:1:1: this line is a Markdown fence; remove it");
 }
 
 #[test]

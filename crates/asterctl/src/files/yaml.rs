@@ -22,7 +22,8 @@ pub fn parse<T: DeserializeOwned>(source: &Source) -> Result<Vec<T>> {
         },
     };
     serde_saphyr::from_str_multiple_with_options(&source.text, options).map_err(|error| {
-        let problem = format!("{}: {}", position(source, error.location()), describe(&error));
+        let problem = stray_line(source, &error)
+            .unwrap_or_else(|| format!("{}: {}", position(source, error.location()), describe(&error)));
         usage(Pasted::explain(problem, &source.text))
     })
 }
@@ -30,6 +31,22 @@ pub fn parse<T: DeserializeOwned>(source: &Source) -> Result<Vec<T>> {
 /// `FILE:LINE:COLUMN`, as editors read it.
 pub fn position(source: &Source, location: Option<Location>) -> String {
     location.map_or_else(|| source.to_string(), |at| format!("{source}:{}:{}", at.line(), at.column()))
+}
+
+/// The parser stops near such a line, and describes its own state.
+fn stray_line(source: &Source, error: &Error) -> Option<String> {
+    let blames_tab = describe(error).split(' ').any(|word| matches!(word, "tab" | "tabs"));
+    let first = error.location().map_or(0, |at| at.line());
+    source.text.lines().zip(1..).find_map(|(line, number)| {
+        let problem = if line.starts_with("```") {
+            "this line is a Markdown fence; remove it"
+        } else if blames_tab && number >= first && line.trim_start_matches(' ').starts_with('\t') {
+            "this line is indented with a tab; expected spaces"
+        } else {
+            return None;
+        };
+        Some(format!("{source}:{number}:1: {problem}"))
+    })
 }
 
 /// Replaces the messages that name Rust types or parser events.

@@ -53,5 +53,5 @@ impl Drop for ProgressLine {
 }
 
 fn replace_line(line: &str) {
-    let _ = write!(io::stderr(), "\r\x1b[2K{line}");
+    let _ = write!(io::stderr(), "\r\x1b[2K{}", output::table::one_line(line));
 }

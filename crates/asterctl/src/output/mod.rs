@@ -70,7 +70,7 @@ pub fn is_json(matches: &ArgMatches) -> bool {
 /// Prints data to stdout.
 pub fn data(text: &str) -> Result<()> {
     let mut out = io::stdout().lock();
-    out.write_all(text.as_bytes()).and_then(|()| out.flush()).context("writing to stdout")
+    out.write_all(printable(text).as_bytes()).and_then(|()| out.flush()).context("writing to stdout")
 }
 
 /// Writes a file that an argument names.
@@ -90,9 +90,36 @@ pub fn about_file(path: &Path, text: &str) -> Result<()> {
 
 /// Prints a message to stderr. Write errors are ignored, since they can't be reported.
 pub fn notice(line: &str) {
-    let _ = writeln!(io::stderr().lock(), "{line}");
+    let _ = writeln!(io::stderr().lock(), "{}", printable(line));
 }
 
 pub fn warnings(warnings: &[String]) {
-    warnings.iter().for_each(|warning| notice(&format!("warning: {warning}")));
+    warnings.iter().for_each(|warning| notice(&format!("warning: {}", table::one_line(warning))));
+}
+
+/// Escapes the characters with which a text from a host could control the terminal. In a string of JSON or
+/// YAML, the escape has the same value.
+fn printable(text: &str) -> String {
+    let mut shown = String::with_capacity(text.len());
+    for (at, char) in text.char_indices() {
+        if char.is_control() && !["\n", "\t", "\r\n"].iter().any(|it| text[at..].starts_with(it)) {
+            shown += &format!("\\u{:04x}", u32::from(char));
+        } else {
+            shown.push(char);
+        }
+    }
+    shown
+}
+
+#[cfg(test)]
+mod tests {
+    use super::printable;
+
+    #[test]
+    fn control_characters_are_escaped_and_json_keeps_its_value() {
+        let text = "br\u{1b}[2J\u{9b}\ré\t\r\n";
+        assert_eq!(printable(text), "br\\u001b[2J\\u009b\\u000dé\t\r\n");
+        let json = printable(&serde_json::to_string(text).unwrap());
+        assert_eq!(serde_json::from_str::<String>(&json).unwrap(), text);
+    }
 }

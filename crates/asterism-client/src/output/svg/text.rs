@@ -22,10 +22,18 @@ pub fn escape(text: &str) -> String {
             '>' => escaped.push_str("&gt;"),
             '&' => escaped.push_str("&amp;"),
             '"' => escaped.push_str("&quot;"),
-            // XML 1.0 forbids most control characters.
-            char if char.is_control() => escaped.push(' '),
+            // XML 1.0 forbids most control characters, and these two.
+            char if char.is_control() || matches!(char, '\u{fffe}' | '\u{ffff}') => escaped.push(' '),
             char => escaped.push(char),
         }
     }
     escaped
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn characters_that_xml_forbids_become_spaces() {
+        assert_eq!(super::escape("<\0\u{fffe}\u{ffff}\u{fffd}é"), "&lt;   \u{fffd}é");
+    }
 }

@@ -148,8 +148,8 @@ test!(a_host_that_does_not_answer_is_named_and_waited_for_only_on_request, |setu
         $ pool add p1
         pool p1 added (programmed, revision 1)
         $ host add p1/b --ovsdb unix:$DIR/absent --transport storage=10.20.1.2
-        host p1/b added (programmed, revision 2)
-        ! warning: host p1/b does not answer and is brought up to date when it returns[..]
+        host p1/b added; host p1/b is not programmed yet (committed, revision 2)
+        ! warning: host p1/b has never answered ([..]): was it prepared? [..]
     "#]]);
     let message = setup.exits(8, "host update p1/b --transport storage,mtu=9000 --wait verified --wait-unreachable --wait-timeout 1500ms");
     assert!(

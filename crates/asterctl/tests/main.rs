@@ -26,6 +26,7 @@ mod package;
 mod pki;
 mod pools;
 mod recovery;
+mod removals;
 mod setup;
 mod sharing;
 mod undo;

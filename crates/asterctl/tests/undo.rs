@@ -20,6 +20,7 @@ test!(the_deleted_network_that_has_vms_is_restored, |setup| {
         $ network delete blue
         network blue deleted (programmed, revision [..])
         ! warning: network/blue: VMs lose this network: web on p1/a
+        ! warning: network/blue: to undo this, run `asterctl network restore blue`
         $ network create blue --pool p1:storage
         network blue created (programmed, revision [..])
         ! warning: network/blue: this is a new network; only `asterctl network restore` reconnects the VMs of the deleted one: web on p1/a

@@ -74,7 +74,7 @@ test!(a_silent_pool_prevents_verification_and_each_request_that_removes_it_waits
     let removal = ("", "networks/blue", json!({"pools": {"p2": null}}), "");
     for _ in 0..2 {
         let (result, text) = request(&setup, &removal, &[("wait", "verified")]).unwrap();
-        assert!(result["stage"] == "verified" && text.contains("host p2/a does not answer"), "{text}");
+        assert!(result["stage"] == "verified" && text.contains("host p2/a has never answered"), "{text}");
     }
 });
 

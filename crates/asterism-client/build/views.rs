@@ -41,9 +41,10 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("adoption", "AdoptableNetwork", &[Named("AdoptableView")]),
     ("adoption", "AdoptablePool", &[]),
     ("adoption", "AdoptableHost", &[]),
+    ("certificate", "KnownCertificate", &[Time("starts_ms ends_ms")]),
     ("cluster", "ClusterStatus", &[
         Named("ClusterView"),
-        Hidden("feature_level secrets clock_ms recent_leaders"),
+        Hidden("feature_level secrets clock_ms recent_leaders failing_webhooks"),
         Computed("waiting_for", "Option<String>"),
         Added { name: "has_quorum", kind: "Option<bool>", after: "leader",
             doc: "Whether a majority of the voters answers; null before the cluster is initialised." },
@@ -70,12 +71,14 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("gateway", "Gateway", &[
         Added { name: "text", kind: "String", after: "allow_unencrypted", doc: "As one phrase." },
     ]),
+    ("gateway", "ConfirmedVlan", &[]),
     ("gateway", "GatewayHost", &[]),
     ("host", "Host", &[Omitted("vm_count vm_interfaces tunnel_traffic")]),
     ("host", "Transport", &[Omitted("outside")]),
     ("host", "BfdLoad", &[Named("BfdView"), Omitted("sentinel_interval_ms")]),
     ("host", "Office", &[Named("RoleView")]),
     ("host", "HostStatus", &[
+        Omitted("has_never_answered"),
         Time("since_ms"),
         Added { name: "ovs_shortcomings", kind: "String", after: "ovs_version",
             doc: "The limitations of an unsupported, old Open vSwitch; empty for supported versions." },
@@ -83,12 +86,13 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("host", "Fence", &[]),
     ("network", "Network", &[
         Computed("tunnels", "Option<String>"),
-        Omitted("description tunnels sharing gateway adoption left_out vms vm_count vm_interfaces"),
+        Omitted("description tunnels sharing gateway still_open adoption left_out vms vm_count vm_interfaces"),
         Hidden("silent_pools bridges xapi_uuids"),
         Computed("shape", "String"),
         Computed("conversion", "Option<ConversionView>"),
         Computed("pools", "BTreeMap<String, AttachmentView>"),
     ]),
+    ("network", "DeletedNetwork", &[]),
     ("network", "NetworkAdoption", &[]),
     ("network", "LeftOutHost", &[Named("LeftOutView")]),
     ("network", "NetworkStatus", &[Omitted("failover_inside_pools_ms")]),
@@ -129,7 +133,7 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("settings", "Settings", &[Computed("default_tunnels", "Option<String>"), Omitted("default_tunnels")]),
     ("sharing", "Sharing", &[]),
     ("topology", "Topology", &[
-        Omitted("sharing gateway"),
+        Omitted("sharing gateway still_open"),
         KeepsMessage,
         Computed("shape", "String"),
         Computed("conversion", "Option<ConversionView>"),
@@ -163,4 +167,6 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
         Hidden("is_link_up is_protected"),
         Added { name: "link", kind: "String", after: "mtu", doc: "`up`, `down` or `unknown`." },
     ]),
+    ("webhook", "Webhook", &[]),
+    ("webhook", "WebhookTest", &[]),
 ];

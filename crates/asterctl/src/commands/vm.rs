@@ -156,6 +156,7 @@ async fn show(context: &mut Context, output: &OutputArgs, request: v1::ListVmsRe
             "warning: no answer from {hosts}: VMs on these hosts are missing, or shown as last seen"
         ));
     }
+    output::warnings(&answer.stranded);
     let vms: Vec<VmView> = answer.interfaces.into_iter().map(VmView::from).collect();
     output::data(&output::list(output.output, index_of(answer.mark), &vms)?)?;
     Ok(!vms.is_empty())

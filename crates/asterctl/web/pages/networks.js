@@ -80,6 +80,7 @@ function topologyCard(topology, vms) {
       h("div.actions", choiceFilter("pool", "All pools", pools)),
     ),
     topology.gateway && gatewayBanner(topology.gateway),
+    topology.still_open?.map((what) => h("p.banner.critical", what)),
     picture(topology, vms, forecast || null),
     topology.conversion && h("p.banner.note", topology.conversion.text),
     topology.waiting.map((step) => h("p.banner.note", prose(step))),

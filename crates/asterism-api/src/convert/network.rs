@@ -187,6 +187,7 @@ pub fn network(state: &NetworkState, network: &PrivateNetwork) -> v1::Network {
         left_out: left_out.collect(),
         vms: Vec::new(),
         silent_pools: Vec::new(),
+        still_open: Vec::new(),
         bridges: bridges.collect(),
         xapi_uuids: BTreeMap::new(),
         vm_count: None,

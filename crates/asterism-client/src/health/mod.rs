@@ -1,7 +1,7 @@
 //! Health checks: a cluster's problems and their remedies.
 //!
 //! [`Facts`] are read from the cluster, and the pure function [`examine`] evaluates them, so that `status`,
-//! `check` and `doctor` agree. Each threshold is defined beside its check. Checks change nothing.
+//! `check`, `doctor` and the history of alarms agree. Each threshold is defined beside its check.
 
 mod client_certificates;
 mod elections;
@@ -17,12 +17,14 @@ mod reach;
 mod replicas;
 #[cfg(test)]
 mod tests;
+mod webhooks;
 
 use clap::ValueEnum;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 pub use facts::{Facts, LeaderFacts, OwnCertificate};
+pub use networks::first_contact;
 pub(crate) use networks::remedy;
 
 /// A health check.
@@ -53,6 +55,8 @@ pub enum Check {
     Pools,
     /// Networks have their centers, and their links are up
     Networks,
+    /// Webhooks accept their messages
+    Webhooks,
 }
 
 impl Check {
@@ -84,11 +88,26 @@ pub struct Symptom {
     #[serde(serialize_with = "released_spelling")]
     pub about: String,
     pub what: String,
+    /// The kind of problem, such as `controller_down`. Unlike `what`, it stays the same while the problem
+    /// lasts.
+    pub alarm: String,
     /// What to do; empty if no action is needed.
     pub remedy: String,
     /// The names of the networks, if it is about several that share tunnels.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub networks: Vec<String>,
+    #[serde(skip)]
+    pub place: Place,
+}
+
+/// Where `verify` has found a problem, by name.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default)]
+pub struct Place {
+    pub network: Option<String>,
+    pub host: Option<String>,
+    pub peer: Option<String>,
+    pub pools: Vec<String>,
+    pub ports: Vec<String>,
 }
 
 /// Scripts select a controller's problems by `replica N`.
@@ -100,7 +119,13 @@ fn released_spelling<S: serde::Serializer>(about: &str, serializer: S) -> Result
 }
 
 impl Symptom {
-    fn new(check: Check, severity: Severity, about: impl Into<String>, what: impl Into<String>) -> Self {
+    fn new(
+        check: Check,
+        alarm: &str,
+        severity: Severity,
+        about: impl Into<String>,
+        what: impl Into<String>,
+    ) -> Self {
         Self {
             severity,
             check,
@@ -108,7 +133,14 @@ impl Symptom {
             what: what.into(),
             remedy: String::new(),
             networks: Vec::new(),
+            alarm: alarm.into(),
+            place: Place::default(),
         }
+    }
+
+    /// An unreachable pool is one symptom, which also stands for those of its networks.
+    pub(crate) fn concerns(&self, check: Check) -> bool {
+        self.check == check || (check == Check::Networks && self.alarm == "pool_unreachable")
     }
 
     fn remedy(self, remedy: impl Into<String>) -> Self {
@@ -123,6 +155,7 @@ pub fn examine(facts: &Facts) -> Vec<Symptom> {
     found.extend(lost_changes::examine(&facts.cluster));
     found.extend(machines::examine(&facts.cluster));
     found.extend(client_certificates::examine(facts));
+    found.extend(webhooks::examine(&facts.cluster));
     found.extend(plain_tcp::examine(facts));
     found.extend(reach::examine(&facts.cluster));
     found.extend(reach::blame_leader(facts, networks::examine(facts)));

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use asterism_api::v1::{self, problem::Kind};
 use asterism_model::trunk::and_others;
 
-use super::{Check, Facts, Severity, Symptom};
-use crate::view::pool::PoolStatusView;
+use super::{Check, Facts, Place, Severity, Symptom};
+use crate::view::{pool::PoolStatusView, word_of};
 
 const CONNECTING: &str = "the leader is still connecting to it";
 const SOON: &str = "check again in a moment";
@@ -24,15 +24,13 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
     let is_default = |problem: &v1::Problem| problem.kind() == Kind::GuestTags && problem.ports.is_empty();
     let mut found: Vec<Symptom> =
         problems.iter().filter(|it| !is_effect(it) && !is_default(it)).map(problem).collect();
-    found.extend(
-        seen.verification
-            .slowed_failover
-            .iter()
-            .map(|what| Symptom::new(Check::Networks, Severity::Note, "networks", what).remedy(SHARE)),
-    );
+    found.extend(seen.verification.slowed_failover.iter().map(|what| {
+        Symptom::new(Check::Networks, "slowed_failover", Severity::Note, "networks", what).remedy(SHARE)
+    }));
     if problems.iter().any(is_untried) {
         let what = "unknown until the leader has tried to reach each host";
-        found.push(Symptom::new(Check::Networks, Severity::Unknown, "networks", what).remedy(SOON));
+        found
+            .push(Symptom::new(Check::Networks, "unknown", Severity::Unknown, "networks", what).remedy(SOON));
     }
     // Skip hosts that `verify` has already reported in more detail.
     let reported: BTreeSet<&str> = problems.iter().filter_map(|it| it.host.as_deref()).collect();
@@ -53,7 +51,7 @@ fn unknown(why: &str) -> Vec<Symptom> {
     [(Check::Hosts, "hosts"), (Check::Pools, "pools"), (Check::Networks, "networks")]
         .map(|(check, about)| {
             let what = format!("unknown without a leader: {why}");
-            Symptom::new(check, Severity::Unknown, about, what).remedy("restore the quorum first")
+            Symptom::new(check, "unknown", Severity::Unknown, about, what).remedy("restore the quorum first")
         })
         .into()
 }
@@ -99,6 +97,8 @@ fn problem(problem: &v1::Problem) -> Symptom {
         | Kind::PoolsApart
         | Kind::LossyLink
         | Kind::Exposed
+        | Kind::StillOpen
+        | Kind::Stranded
         | Kind::Unspecified => Check::Networks,
     };
     let host = problem.host.as_ref().map(|host| format!("host {host}"));
@@ -113,7 +113,10 @@ fn problem(problem: &v1::Problem) -> Symptom {
     let what = without_name(&problem.text, &about).to_owned();
     let first = problem.network.iter().filter(|_| !problem.shared_with.is_empty());
     let networks = first.chain(&problem.shared_with).cloned().collect();
-    Symptom { networks, ..Symptom::new(check, severity, about, what).remedy(remedy(problem)) }
+    let v1::Problem { network, host, peer, pools, ports, .. } = problem.clone();
+    let place = Place { network, host, peer, pools, ports };
+    let alarm = word_of(Some(problem.kind().as_str_name()), "KIND_");
+    Symptom { networks, place, ..Symptom::new(check, &alarm, severity, about, what).remedy(remedy(problem)) }
 }
 
 /// Removes the object's name from the start of a message, since the name is printed separately.
@@ -166,29 +169,43 @@ pub(crate) fn remedy(problem: &v1::Problem) -> String {
         | Kind::LeftOut
         | Kind::DuplicateMac
         | Kind::Exposed
+        | Kind::StillOpen
+        | Kind::Stranded
         | Kind::GuestTags
         | Kind::Unspecified => String::new(),
     }
 }
 
+/// The remedy for a host that has never answered.
+pub fn first_contact(host: &str) -> String {
+    format!(
+        "was it prepared? Run the script of `asterctl host prepare {host}` on it; a prepared host needs `--ovsdb \
+         ssl:ADDRESS`, not `tcp:`"
+    )
+}
+
 fn host(host: &v1::Host) -> Option<Symptom> {
     let status = host.status.as_ref()?;
     let about = format!("host {}", host.name);
-    let symptom = |severity, what: String| Symptom::new(Check::Hosts, severity, about, what);
+    let symptom = |alarm, severity, what: String| Symptom::new(Check::Hosts, alarm, severity, about, what);
     if status.phase() == v1::LanePhase::Blocked {
         let what = format!("Asterism can't change it: {}", status.waiting_for);
-        return Some(symptom(Severity::Critical, what).remedy("OPERATIONS: A host is `blocked`"));
+        return Some(symptom("blocked", Severity::Critical, what).remedy("OPERATIONS: A host is `blocked`"));
     }
     match status.session() {
         v1::Session::Connected | v1::Session::Unspecified => None,
         v1::Session::Connecting if status.last_error.is_empty() => {
-            Some(symptom(Severity::Unknown, CONNECTING.to_owned()).remedy(SOON))
+            Some(symptom("unreachable", Severity::Unknown, CONNECTING.to_owned()).remedy(SOON))
         }
         // It listens only once its pool has a network, and `verify` reports it then.
         v1::Session::Connecting if host.xapi.is_some() => None,
+        v1::Session::Connecting | v1::Session::Lost if status.has_never_answered() => {
+            let what = format!("it has never answered: {}", status.last_error);
+            Some(symptom("unreachable", Severity::Warning, what).remedy(first_contact(&host.name)))
+        }
         v1::Session::Connecting | v1::Session::Lost => {
             let what = format!("its OVSDB does not answer: {}", status.last_error);
-            Some(symptom(Severity::Warning, what).remedy("OPERATIONS: A host does not answer"))
+            Some(symptom("unreachable", Severity::Warning, what).remedy("OPERATIONS: A host does not answer"))
         }
     }
 }
@@ -200,10 +217,14 @@ fn pool(pool: &v1::Pool) -> Option<Symptom> {
         let what = format!("it refuses the cluster's account; networks keep working: {}", status.last_error);
         let remedy =
             format!("`asterctl pool update {} --password`; with `--user` for another user", pool.name);
-        return Some(Symptom::new(Check::Pools, Severity::Warning, about, what).remedy(remedy));
+        return Some(
+            Symptom::new(Check::Pools, "account_refused", Severity::Warning, about, what).remedy(remedy),
+        );
     }
     if status.session() == v1::Session::Connecting {
-        return Some(Symptom::new(Check::Pools, Severity::Unknown, about, CONNECTING).remedy(SOON));
+        return Some(
+            Symptom::new(Check::Pools, "xapi_unreachable", Severity::Unknown, about, CONNECTING).remedy(SOON),
+        );
     }
     if status.session() == v1::Session::Lost {
         let what = format!("its XAPI does not answer; networks keep working: {}", status.last_error);
@@ -211,19 +232,21 @@ fn pool(pool: &v1::Pool) -> Option<Symptom> {
             "`asterctl pool check {}`; OPERATIONS: An XCP-ng pool does not answer, or is refused",
             pool.name
         );
-        return Some(Symptom::new(Check::Pools, Severity::Warning, about, what).remedy(remedy));
+        return Some(
+            Symptom::new(Check::Pools, "xapi_unreachable", Severity::Warning, about, what).remedy(remedy),
+        );
     }
     if !status.problems.is_empty() {
         let what = format!("networks can't be set up on its hosts: {}", status.problems.join("; "));
         return Some(
-            Symptom::new(Check::Pools, Severity::Warning, about, what)
+            Symptom::new(Check::Pools, "pool_blocked", Severity::Warning, about, what)
                 .remedy(format!("`asterctl pool check {}`", pool.name)),
         );
     }
     // `unserved_vms` reports the problems of VMs separately.
     let waits = PoolStatusView::from(status.clone()).awaited().join("; ");
     (!waits.is_empty()).then(|| {
-        Symptom::new(Check::Pools, Severity::Note, about, format!("waits for: {waits}"))
+        Symptom::new(Check::Pools, "pool_waits", Severity::Note, about, format!("waits for: {waits}"))
             .remedy(format!("`asterctl pool show {}`", pool.name))
     })
 }
@@ -235,7 +258,9 @@ fn alarms(pool: &v1::Pool) -> impl Iterator<Item = Symptom> {
             v1::Severity::Warning => Severity::Warning,
             v1::Severity::Note | v1::Severity::Ok | v1::Severity::Unspecified => Severity::Note,
         };
-        Symptom::new(Check::Pools, severity, format!("pool {}", pool.name), &alarm.text).remedy(&alarm.remedy)
+        let kind = format!("pool_{}", alarm.about);
+        Symptom::new(Check::Pools, &kind, severity, format!("pool {}", pool.name), &alarm.text)
+            .remedy(&alarm.remedy)
     })
 }
 
@@ -248,7 +273,7 @@ fn unserved_vms(pool: &v1::Pool) -> Vec<Symptom> {
         let about = format!("pool {}", pool.name);
         // Include the remedy, because symptom tables have no column for it.
         let what = format!("{}: {}", left.problem, left.remedy);
-        Symptom::new(Check::Pools, Severity::Warning, about, what).remedy(&left.remedy)
+        Symptom::new(Check::Pools, "unserved_vms", Severity::Warning, about, what).remedy(&left.remedy)
     };
     left.map(warning).collect()
 }

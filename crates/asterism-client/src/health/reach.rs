@@ -31,7 +31,7 @@ fn warning(cluster: &v1::ClusterStatus, unreached: &v1::Unreached) -> Option<Sym
     } else {
         format!("as leader it could not {task}: {error}")
     };
-    let symptom = Symptom::new(check, Severity::Warning, format!("controller {node}"), what);
+    let symptom = Symptom::new(check, "cannot_lead", Severity::Warning, format!("controller {node}"), what);
     Some(symptom.remedy(format!("check its {suspects}; {RUNBOOK}")))
 }
 
@@ -43,7 +43,8 @@ pub(super) fn blame_leader(facts: &Facts, mut found: Vec<Symptom>) -> Vec<Sympto
             .as_ref()
             .is_some_and(|it| it.session() != v1::Session::Connected && !it.last_error.is_empty())
     };
-    let is_replaced = |symptom: &Symptom| matches!(symptom.check, Check::Hosts | Check::Networks);
+    let is_replaced =
+        |it: &Symptom| matches!(it.check, Check::Hosts | Check::Networks) && it.alarm != "still_open";
     // Hosts of an XCP-ng pool without networks do not listen, and have no alarm.
     let worst = found.iter().filter(|it| it.check == Check::Hosts).map(|it| it.severity).max();
     let (Some(severity), Some(leader), [first, _, ..]) =
@@ -51,7 +52,8 @@ pub(super) fn blame_leader(facts: &Facts, mut found: Vec<Symptom>) -> Vec<Sympto
     else {
         return found;
     };
-    if facts.seen.is_err() || !facts.hosts.iter().all(has_failed) {
+    let is_new = |host: &v1::Host| host.status.as_ref().is_some_and(v1::HostStatus::has_never_answered);
+    if facts.seen.is_err() || !facts.hosts.iter().all(has_failed) || facts.hosts.iter().all(is_new) {
         return found;
     }
     found.retain(|symptom| !is_replaced(symptom));
@@ -62,10 +64,13 @@ pub(super) fn blame_leader(facts: &Facts, mut found: Vec<Symptom>) -> Vec<Sympto
         first.name
     );
     let remedy = format!("check its routes, firewalls and `[ovsdb.tls]`, then the hosts; {RUNBOOK}");
-    found.push(Symptom::new(Check::Hosts, severity, format!("controller {leader}"), what).remedy(remedy));
+    found.push(
+        Symptom::new(Check::Hosts, "leader_cut_off", severity, format!("controller {leader}"), what)
+            .remedy(remedy),
+    );
     if !facts.networks.is_empty() {
         let what = "unknown while no host answers the leader";
-        found.push(Symptom::new(Check::Networks, Severity::Unknown, "networks", what));
+        found.push(Symptom::new(Check::Networks, "unknown", Severity::Unknown, "networks", what));
     }
     found
 }

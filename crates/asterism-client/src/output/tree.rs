@@ -24,6 +24,7 @@ const NAMED_VMS: usize = 3;
 pub fn render(topology: &v1::Topology) -> String {
     let mut text = heading(topology);
     text.extend(topology.gateway.iter().map(|it| format!("═ {}\n", GatewayView::from(it.clone()).line())));
+    text.extend(topology.still_open.iter().map(|what| format!("! {what}\n")));
     match root_of(topology) {
         Some(root) => write_root(&mut text, topology, root),
         None if is_mesh(topology) => write_mesh(&mut text, topology),
@@ -96,10 +97,13 @@ pub fn properties(topology: &v1::Topology) -> Vec<String> {
         0 => format!("VLAN {} in shared tunnels", it.vlan),
         others => format!("VLAN {} in tunnels shared with {}", it.vlan, counted(others, "other network")),
     }));
-    properties.extend(topology.gateway.iter().map(|it| match it.vlan {
-        Some(tag) => format!("gateway to VLAN {tag}"),
-        None => format!("gateway to {}", it.bridge),
+    let gateway =
+        topology.gateway.as_ref().and_then(|it| asterism_api::convert::gateway::from_proto(it).ok());
+    properties.extend(gateway.map(|it| match (it.vlan, &it.confirmed) {
+        (Some(tag), None) => format!("gateway to VLAN {tag}"),
+        _ => format!("gateway to {}", it.vlan_text()),
     }));
+    properties.extend(topology.still_open.first().map(|_| "still open".to_owned()));
     properties
 }
 

@@ -73,7 +73,9 @@ fn on_path(problem: &Problem, path: &Path<'_>, ends: Ends<'_>) -> Option<Problem
         return blocks.then(|| Problem { severity: Severity::Broken.into(), ..problem.clone() });
     }
     let is_elsewhere = problem.is_local && here.clone().next().is_none();
-    if is_elsewhere || problem.kind() == Kind::Exposed || (problem.kind() == Kind::GuestTags && !uses_tunnels)
+    if is_elsewhere
+        || matches!(problem.kind(), Kind::Exposed | Kind::StillOpen)
+        || (problem.kind() == Kind::GuestTags && !uses_tunnels)
     {
         return None;
     }

@@ -23,8 +23,8 @@ pub enum TraceError {
     Call(#[from] Failure),
     #[error("`{what}` names several VMs: give one of {vms}")]
     Ambiguous { what: String, vms: String },
-    #[error("no network connects {from} and {to}")]
-    NoCommonNetwork { from: String, to: String },
+    #[error("no network connects {from} and {to}{still_open}")]
+    NoCommonNetwork { from: String, to: String, still_open: String },
 }
 
 /// Returns the log index, and a trace for each pair of interfaces on a common network.
@@ -48,9 +48,13 @@ pub async fn trace(
         }
     }
     if traces.is_empty() {
+        let open = topologies
+            .iter()
+            .flat_map(|it| it.still_open.iter().map(|what| format!("; in {}, {what}", it.network)));
         return Err(TraceError::NoCommonNetwork {
             from: from.describe(source),
             to: to.describe(destination),
+            still_open: open.collect(),
         });
     }
     Ok((index, traces))
@@ -93,6 +97,7 @@ async fn find(client: &mut Client, what: &str) -> Result<End, TraceError> {
         return Ok(End::Host(host.to_string()));
     }
     let unseen = match answer.silent_hosts.as_slice() {
+        _ if !answer.stranded.is_empty() => one_line(&answer.stranded.join("; ")),
         _ if !answer.other_bridges_on.is_empty() => format!(
             "on {}, this port is on a bridge that belongs to no network; `asterctl network show NETWORK` names the right one",
             answer.other_bridges_on.join(", ")

@@ -57,6 +57,7 @@ impl HostStatusView {
     /// What is wrong, if anything.
     fn remark(&self) -> String {
         match (self.waiting_for.as_str(), self.last_error.as_str()) {
+            (_, error) if self.has_never_answered == Some(true) => format!("has never answered: {error}"),
             ("", last_error) => last_error.to_owned(),
             // `waiting_for` may already include the error.
             (waiting_for, last_error) if waiting_for.contains(last_error) => waiting_for.to_owned(),

@@ -14,7 +14,7 @@ use super::{
     sharing::{SharingView, mode_word},
     vm::{self, VmView},
 };
-use crate::output::table::{names, pairs};
+use crate::output::table::{list, names, pairs};
 
 generated!("network");
 
@@ -208,6 +208,7 @@ impl View for NetworkView {
         rows.extend((!self.description.is_empty()).then(|| ("description", self.description.clone())));
         rows.extend(self.sharing.as_ref().map(|sharing| ("tunnels", sharing.text())));
         rows.extend(self.gateway.as_ref().map(|gateway| ("gateway", gateway.line())));
+        rows.extend(self.still_open.iter().map(|text| ("still open", text.clone())));
         rows.extend(self.failover_text().map(|text| ("failover", text)));
         let left_out: Vec<String> =
             self.left_out.iter().map(|LeftOutView { host, why }| format!("{host}: {why}")).collect();
@@ -215,5 +216,22 @@ impl View for NetworkView {
         rows.extend((!self.vms.is_empty()).then(|| ("VMs", listed(&self.vms))));
         rows.extend(self.adoption.as_ref().map(|adoption| ("adopted", adoption.text())));
         pairs(&rows) + &vm::section(&self.vm_interfaces, &format!("--network {}", self.name))
+    }
+}
+
+impl Row for DeletedNetworkView {
+    const COLUMNS: &'static [&'static str] = &["NETWORK", "ID", "POOLS", "VMS"];
+
+    fn cells(&self) -> Vec<String> {
+        let vms = self.vm_count.map(|count| count.to_string()).unwrap_or_default();
+        vec![self.name.clone(), self.id.to_string(), names(&self.pools), vms]
+    }
+}
+
+impl View for DeletedNetworkView {
+    const KIND: &'static str = "DeletedNetwork";
+
+    fn text(&self) -> String {
+        list(std::slice::from_ref(self))
     }
 }

@@ -15,7 +15,7 @@ use tokio::{
 };
 
 pub use self::status::Listings;
-use crate::{input::Stage, output::table::counted};
+use crate::{health::first_contact, input::Stage, output::table::counted};
 
 /// The maximum number of hosts or goals named in a progress line.
 const NAMED: usize = 4;
@@ -180,6 +180,9 @@ fn first_of(sentences: &[String]) -> String {
 fn unreachable_hosts(progress: &v1::Progress) -> impl Iterator<Item = String> {
     progress.waiting_for.iter().filter(|host| host.is_unreachable).map(|host| {
         let detail = in_brackets(&host.detail);
+        if host.has_never_answered {
+            return format!("host {} has never answered{detail}: {}", host.host, first_contact(&host.host));
+        }
         format!("host {} does not answer and is brought up to date when it returns{detail}", host.host)
     })
 }

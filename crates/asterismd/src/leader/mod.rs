@@ -10,6 +10,7 @@ mod lanes;
 mod no_answer;
 mod pools;
 mod record;
+mod seen;
 mod threads;
 mod view;
 mod vms;
@@ -146,6 +147,7 @@ async fn lead(context: &mut Context) {
     // Dropping the set ends the task.
     let mut tasks = JoinSet::new();
     tasks.spawn(history::Historian::new(context, epoch).run());
+    tasks.spawn(seen::record(context.replica.clone(), context.clock.clone(), context.view.subscribe()));
     let mut leading = Leading {
         context,
         reconciler,

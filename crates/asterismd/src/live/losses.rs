@@ -42,8 +42,9 @@ pub fn unknown(state: &NetworkState, leading: Option<&LeadingView>) -> Option<&'
     // Hosts of an XCP-ng pool listen only once it has a network.
     let listens =
         |host: &Host| host.xapi.is_none() || state.networks().values().any(|network| network.spans(host));
-    let has_none =
-        leading.lanes.iter().all(|lane| lane.picture.is_none()) && state.hosts().values().any(listens);
+    // A host that has never answered has no changes.
+    let mut written = state.hosts().values().filter(|host| !state.unseen().hosts.contains(&host.id));
+    let has_none = leading.lanes.iter().all(|lane| lane.picture.is_none()) && written.any(listens);
     has_none.then_some("no host has answered this leader")
 }
 

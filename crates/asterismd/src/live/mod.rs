@@ -14,7 +14,7 @@ use asterism_model::{
 };
 use asterism_planner::{
     Finding, HealthTimeouts, LaneStatus, Phase, SessionEvidence, Targets, Verdict, budget, finding::Motion,
-    verify::is_detached, whatif::election_time,
+    unseen, verify::is_detached, whatif::election_time,
 };
 
 use crate::{clock::Clock, leader::LeadingView};
@@ -84,6 +84,7 @@ pub fn host_status(targets: &Targets<'_>, lane: &LaneStatus, clock: &Clock) -> v
         ovs_version: picture.and_then(|picture| picture.ovs_version.clone()).unwrap_or_default(),
         tunnels: count(tunnels.len()),
         tunnels_up: count(up),
+        has_never_answered: (unseen::has_never_answered(state, lane) && !lane.is_untried()).then_some(true),
         ipsec_daemon: picture
             .and_then(|picture| picture.ipsec_daemon.as_ref())
             .map(ToString::to_string)
@@ -259,6 +260,13 @@ pub fn conversion(
             conversion.stage() == v1::ConversionStage::Switched && !found.delays_conversion();
     }
     Some(conversion)
+}
+
+/// The removed ways into a network that hosts may still have.
+pub fn still_open(state: &NetworkState, leading: Option<&LeadingView>, network: NetworkId) -> Vec<String> {
+    let lanes = leading.map(|leading| leading.lanes.as_slice()).unwrap_or_default();
+    let open = unseen::still_open(state, lanes, |it| it.way.network() == Some(network));
+    open.iter().map(|it| it.text(state)).collect()
 }
 
 /// Probes are not counted: no traffic depends on them.

@@ -1,6 +1,8 @@
 //! A gateway joins a network to the laboratory's VLAN. The machine there asks, and the VMs only answer. With
 //! pinned neighbours, one that a switch expects at the wrong port stays unreachable.
 
+mod binding;
+mod closing;
 mod failures;
 mod operation;
 

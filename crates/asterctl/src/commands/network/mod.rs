@@ -14,7 +14,10 @@ use crate::{
     context::{Context, only},
     exit::usage,
     output::{self, Format, NetworkFormat, attach},
-    view::{index_of, network::NetworkView},
+    view::{
+        index_of,
+        network::{DeletedNetworkView, NetworkView},
+    },
 };
 
 #[derive(Debug, Subcommand)]
@@ -58,6 +61,10 @@ Examples:
   asterctl network list
   asterctl network list -o json | jq '.items[] | {name, vni, root}'")]
 pub struct List {
+    /// List the deleted networks that `network restore` can bring back
+    #[arg(long)]
+    deleted: bool,
+
     #[command(flatten)]
     read: ReadArgs,
 }
@@ -67,6 +74,10 @@ impl List {
         let request =
             v1::ListNetworksRequest { consistency: self.read.consistency.to_proto(), network: None };
         let answer = context.client.call(request).await?;
+        if self.deleted {
+            let deleted = Vec::from_iter(answer.deleted.into_iter().map(DeletedNetworkView::from));
+            return output::data(&output::list(self.read.output.output, index_of(answer.mark), &deleted)?);
+        }
         let networks: Vec<NetworkView> = answer.networks.into_iter().map(NetworkView::from).collect();
         output::data(&output::list(self.read.output.output, index_of(answer.mark), &networks)?)
     }
@@ -300,6 +311,7 @@ impl Delete {
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
+  asterctl network list --deleted
   asterctl network restore blue --dry-run   # lists the VMs that get it back
   asterctl network restore blue --wait verified")]
 pub struct Restore {

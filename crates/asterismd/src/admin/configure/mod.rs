@@ -42,8 +42,9 @@ impl Configurator {
         }
         // A failed precondition takes precedence over errors from pools.
         run_blocking(|| Configuration::of(&view.state).require(&request.preconditions))?;
-        self.prepare_pools(&view, &mut request, &message.passwords).await?;
-        let Plan { batch, outcome, based_on, mut warnings } = run_blocking(|| self.plan(&view, request))?;
+        self.prepare_pools(&caller, &view, &mut request, &message.passwords).await?;
+        let Plan { batch, outcome, based_on, mut warnings } =
+            run_blocking(|| self.plan(&view, &mut request))?;
         let (is_change, batch) = (!batch.is_empty(), Operation::Batch(batch.into()));
         self.writer.require_distinct_hosts(&batch).await?;
         warnings.extend(self.writer.check_gateways(&batch)?);
@@ -54,6 +55,9 @@ impl Configurator {
         let valid = next.as_ref().and_then(|next| next.as_ref().ok()).unwrap_or(&view.state);
         let mut effect = run_blocking(|| self.reader.effect(&view.state, valid, changes))?;
         effect.warnings.extend(warnings);
+        effect
+            .warnings
+            .extend(run_blocking(|| self.reader.check_export(&view.state, valid, &request.wanted))?);
 
         let mut receipt = v1::Receipt { index: view.index, revision: view.state.revision(), effect: None };
         if is_committed {
@@ -64,12 +68,12 @@ impl Configurator {
         Ok(v1::AppliedConfiguration { receipt: Some(receipt), based_on, is_committed, ..effect })
     }
 
-    fn plan(&self, view: &View, mut request: Request) -> Result<Plan, ApiError> {
+    fn plan(&self, view: &View, request: &mut Request) -> Result<Plan, ApiError> {
         let needs_secret = request.wanted.networks.iter().any(|network| network.is_encrypted);
         if needs_secret && view.state.tunnel_secret().is_none() {
             request.tunnel_secret = Some(self.writer.new_tunnel_secret()?);
         }
-        let plan = config::plan(&view.state, &request)?;
+        let plan = config::plan(&view.state, request)?;
         for step in plan.batch.steps() {
             self.writer.require_free_key(&step.operation).map_err(|error| error.of(&step.resource))?;
         }

@@ -8,6 +8,7 @@ use asterism_planner::{
     LaneStatus, SessionEvidence,
     participants::Participants,
     pools::{Blocked, PoolSession},
+    unseen::has_never_answered,
 };
 
 use super::{
@@ -45,7 +46,9 @@ impl Moment<'_> {
                 (true, None) => (v1::Stage::Verified, String::new()),
             };
             let (host, is_unreachable) = (state.host_label(lane.host), self.is_unreachable(lane));
-            v1::HostProgress { host, stage: stage.into(), is_unreachable, detail }
+            let has_never_answered = has_never_answered(state, lane);
+            let detail = lane.last_error.clone().filter(|_| has_never_answered).unwrap_or(detail);
+            v1::HostProgress { host, stage: stage.into(), is_unreachable, detail, has_never_answered }
         };
         // The hosts of an XCP-ng pool start listening with its first network.
         let listens = |pool: &&PoolId| {
@@ -69,7 +72,7 @@ impl Moment<'_> {
         members.find(|it| shown(it.id) != it.trunk).map(|it| &it.name)
     }
 
-    fn is_unreachable(&self, lane: &LaneStatus) -> bool {
+    pub(super) fn is_unreachable(&self, lane: &LaneStatus) -> bool {
         match lane.evidence.session {
             SessionEvidence::Up { .. } => false,
             SessionEvidence::Awaited { .. }

@@ -67,6 +67,7 @@ impl Moment<'_> {
             goals.empty.extend(
                 silent.map(|it| format!("no host of network {} answers, so none is programmed", it.name)),
             );
+            obstacles.extend(self.judge_silent(request, &touched, goals));
             // The step that has reached a goal may be newer than what the hosts were compared with.
             progress.is_reached &= self.has_seen(&touched);
             obstacles.extend(touched.hosts.iter().filter_map(|host| {
@@ -90,6 +91,8 @@ impl Moment<'_> {
         let silent: Vec<_> = records(state, &touched.networks).filter(|it| self.is_silent(it)).collect();
         let (limit, why) = if !is_planned {
             (Stage::Committed, "the leader is still applying the change".into())
+        } else if let Some(open) = self.still_open(request, touched).first() {
+            (Stage::Committed, open.sentence(state))
         } else if let Some(why) = silent.iter().find_map(|network| self.pool_problem(network)) {
             (Stage::Committed, why)
         } else if !silent.is_empty() {

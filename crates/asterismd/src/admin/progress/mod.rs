@@ -3,6 +3,7 @@
 mod hosts;
 mod measure;
 mod touched;
+mod unseen;
 
 use std::{sync::Arc, time::Duration};
 

@@ -119,6 +119,7 @@ impl Reader {
         let inventory = shown.leading.as_ref().map(|leading| Inventory::of(&view.state, leading, false));
         let networks = networks.into_iter().map(|network| {
             let mut message = convert::network(&view.state, network);
+            message.still_open = live::still_open(&view.state, shown.leading.as_ref(), network.id);
             message.sharing = sharers.sharing(network, request.network.is_some());
             if let Some(leading) = &shown.leading {
                 message.status = Some(live::network_status(&view.state, leading, network));
@@ -131,7 +132,18 @@ impl Reader {
             }
             message
         });
-        Ok(v1::ListNetworksResponse { mark: Some(self.mark(view)), networks: networks.collect() })
+        let deleted = view.state.deleted().iter().rev().filter(|_| request.network.is_none());
+        let deleted = deleted.map(|it| v1::DeletedNetwork {
+            name: it.spec.name.to_string(),
+            id: it.identity.id.0,
+            pools: it.spec.pools.keys().map(ToString::to_string).collect(),
+            vm_count: inventory.as_ref().map(|inventory| inventory.count(it.identity.id)),
+        });
+        Ok(v1::ListNetworksResponse {
+            mark: Some(self.mark(view)),
+            networks: networks.collect(),
+            deleted: deleted.collect(),
+        })
     }
 
     pub fn topologies(
@@ -146,6 +158,7 @@ impl Reader {
         let inventory = shown.leading.as_ref().map(|leading| Inventory::of(&view.state, leading, false));
         let topologies = networks.into_iter().map(|network| {
             let mut topology = convert::topology(&view.state, network);
+            topology.still_open = live::still_open(&view.state, shown.leading.as_ref(), network.id);
             topology.sharing = sharers.sharing(network, request.network.is_some());
             let meters = inventory.as_ref().filter(|_| request.network.is_some()).map(|it| &it.meters);
             topology.links = links(&view.state, shown.leading.as_ref(), meters, network);

@@ -1,8 +1,12 @@
 //! Converts the result of the planner's verification for the API.
 
 use asterism_api::{ApiError, convert, v1};
+use asterism_client::health::first_contact;
 use asterism_model::NetworkState;
-use asterism_planner::verify::{self, Kind, Problem, Severity};
+use asterism_planner::{
+    unseen::has_never_answered,
+    verify::{self, Kind, Problem, Severity},
+};
 use asterism_raft::View;
 
 use super::{Reader, require_leading};
@@ -35,6 +39,12 @@ impl Reader {
             {
                 // The host itself has answered, so it needs its own alarm.
                 (problem.remedy, problem.pools) = (remedy, Vec::new());
+            } else if let Some(lane) = problem.host.and_then(|host| leading.lane(host))
+                && let Some(why) = lane.last_error.as_ref().filter(|_| has_never_answered(state, lane))
+            {
+                let label = state.host_label(lane.host);
+                problem.text = format!("{label}: it has never answered ({why})");
+                (problem.remedy, problem.pools) = (first_contact(&label), Vec::new());
             }
         }
         let duplicates = leading.vms.duplicates.iter().filter(|duplicate| {
@@ -74,10 +84,7 @@ fn listed(state: &NetworkState, problems: &[Problem]) -> Vec<v1::Problem> {
 }
 
 fn to_proto(state: &NetworkState, problem: &Problem) -> v1::Problem {
-    let network = problem.network.map(|id| match state.networks().get(&id) {
-        Some(network) => network.name.to_string(),
-        None => id.to_string(),
-    });
+    let network = problem.network.map(|id| state.last_name(id));
     v1::Problem {
         network,
         shared_with: Vec::new(),
@@ -129,6 +136,8 @@ fn kind(kind: Kind) -> v1::problem::Kind {
         Kind::PoolUnreachable => v1::problem::Kind::PoolUnreachable,
         Kind::PoolsApart => v1::problem::Kind::PoolsApart,
         Kind::Exposed => v1::problem::Kind::Exposed,
+        Kind::StillOpen => v1::problem::Kind::StillOpen,
+        Kind::Stranded => v1::problem::Kind::Stranded,
         Kind::GuestTags => v1::problem::Kind::GuestTags,
         Kind::LossyLink => v1::problem::Kind::LossyLink,
     }

@@ -9,7 +9,7 @@ use asterism_api::{ApiError, convert, v1};
 use asterism_model::{Host, HostId, NetworkId, NetworkState, history::Outage, observed::is_local_id};
 use asterism_planner::{
     LaneStatus, SessionEvidence,
-    vms::{Directory, VmPort, last_ports, ports},
+    vms::{Directory, VmPort, last_ports, ports, stranded},
 };
 use asterism_raft::View;
 
@@ -34,7 +34,9 @@ impl Reader {
         let outages: BTreeMap<HostId, &Outage> = outages.collect();
         let lanes = || hosts.iter().filter_map(|host| leading.lane(host.id));
         let all = lanes().flat_map(|lane| last_ports(lane, outages.get(&lane.host).copied()));
-        let mut found: Vec<VmPort<'_>> = all.filter(|port| wanted.contains(&port.network)).collect();
+        let is_ours = |port: &VmPort<'_>| request.network.is_none() && state.has_known(port.network);
+        let mut found: Vec<VmPort<'_>> =
+            all.filter(|port| wanted.contains(&port.network) || is_ours(port)).collect();
         if let Some(text) = &request.find {
             found = inventory.find(&found, text);
         }
@@ -47,6 +49,8 @@ impl Reader {
         };
         let last_seen: BTreeMap<String, u64> =
             lanes().filter_map(|lane| last_seen(lane).map(|at| (state.host_label(lane.host), at))).collect();
+        let stranded =
+            stranded(state, inventory.directory(), found.iter().copied().filter(VmPort::has_device));
         let mut interfaces = inventory.interfaces(found.into_iter());
         for interface in &mut interfaces {
             interface.last_seen_ms = last_seen.get(&interface.host).copied();
@@ -64,6 +68,7 @@ impl Reader {
         Ok(v1::ListVmsResponse {
             mark: Some(self.mark(view)),
             interfaces,
+            stranded: stranded.iter().map(|it| format!("{}; {}", it.text, it.remedy)).collect(),
             other_bridges_on: lanes().filter(has_port).map(|lane| state.host_label(lane.host)).collect(),
             silent_hosts: silent.map(|host| state.host_label(host.id)).collect(),
         })
@@ -106,8 +111,12 @@ impl<'a> Inventory<'a> {
         }
     }
 
+    pub(super) fn count(&self, network: NetworkId) -> u32 {
+        live::count(owners(self.on(network)).len())
+    }
+
     pub(super) fn add_to_network(&self, id: NetworkId, is_detailed: bool, network: &mut v1::Network) {
-        network.vm_count = Some(live::count(owners(self.on(id)).len()));
+        network.vm_count = Some(self.count(id));
         if is_detailed {
             network.vm_interfaces = self.interfaces(self.on(id));
         }

@@ -1,7 +1,9 @@
 //! The effect of a change on VMs, for commands, files and HTTP alike.
 
 mod moves;
+mod paths;
 mod slowdown;
+mod undo;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,6 +15,7 @@ use asterism_model::{
 use asterism_planner::{
     plan,
     vms::{Directory, VmPort, ports},
+    whatif::path_losses,
 };
 
 use self::moves::Moves;
@@ -32,12 +35,18 @@ impl Reader {
         let mut effect = v1::AppliedConfiguration::default();
         // Built at the first use, since most changes affect no VM.
         let (mut index, mut all_silent) = (None, BTreeSet::new());
-        effect.warnings.extend(shown.leading.iter().flat_map(|leading| new_vlans(state, leading, &changes)));
-        effect.warnings.extend(shown.leading.as_ref().and_then(|leading| {
-            slowdown::warning(state, next, || {
-                plan(next, &leading.evidence, &self.timeouts, self.clock.tick())
-            })
-        }));
+        let mut indirect = BTreeMap::new();
+        if let Some(leading) = &shown.leading {
+            let plan = || plan(next, &leading.evidence, &self.timeouts, self.clock.tick());
+            effect.warnings.extend(new_vlans(state, leading, &changes));
+            effect.warnings.extend(slowdown::warning(state, next, plan));
+            effect.warnings.extend(paths::kept_roles(state, next, plan));
+            effect.warnings.extend(undo::left_open(state, next, &leading.lanes));
+            let losses = path_losses(state, next, &leading.evidence, &self.timeouts);
+            if !losses.is_empty() {
+                indirect = paths::impacts(index.insert(Index::of(state, leading)), next, &losses);
+            }
+        }
         let moves = Moves::between(state, next);
         for mut change in changes {
             if let Some(exposure) = change.exposure.take() {
@@ -65,6 +74,18 @@ impl Reader {
                 effect.disconnects |= impact.disconnects;
                 effect.warnings.push(warning_about(&change.resource, &impact.text, &impact.vms));
                 impacts.push(impact);
+            }
+            for impact in indirect.remove(&change.resource).unwrap_or_default() {
+                if impact.disconnects {
+                    effect.disconnects = true;
+                    effect.warnings.push(warning_about(&change.resource, &impact.text, &impact.vms));
+                }
+                impacts.push(impact);
+            }
+            if let Some(restore) = change.withdrawal.as_ref().and_then(|(id, _)| next.how_to_restore(*id))
+                && impacts.iter().any(|impact| !impact.vms.is_empty())
+            {
+                effect.warnings.push(format!("{}: to undo this, run {restore}", change.resource));
             }
             effect.changes.push(convert::resource_change(change, impacts));
         }

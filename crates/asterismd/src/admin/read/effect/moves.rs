@@ -66,7 +66,7 @@ impl<'a> Moves<'a> {
     }
 }
 
-fn known_ports<'a>(index: &Index<'a>) -> BTreeMap<NetworkId, Vec<VmPort<'a>>> {
+pub(super) fn known_ports<'a>(index: &Index<'a>) -> BTreeMap<NetworkId, Vec<VmPort<'a>>> {
     let mut ports = BTreeMap::<_, Vec<_>>::new();
     for port in index.leading.lanes.iter().flat_map(|lane| last_ports(lane, None)).filter(VmPort::has_device)
     {

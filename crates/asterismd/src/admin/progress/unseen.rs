@@ -1,0 +1,63 @@
+//! The silent hosts that a wait must not skip, because they are what the change is about.
+
+use std::collections::BTreeSet;
+
+use asterism_api::v1::{self, Stage, goal::Wanted};
+use asterism_client::health::first_contact;
+use asterism_model::{
+    config::Resource,
+    unseen::{Opening, Way},
+};
+use asterism_planner::unseen::{StillOpen, has_never_answered, still_open, way_out};
+
+use super::{measure::Moment, touched::Touched};
+
+impl Moment<'_> {
+    /// What is still open of the resources that the request names, also from an earlier request.
+    pub(super) fn still_open(&self, request: &v1::AwaitRequest, touched: &Touched) -> Vec<StillOpen<'_>> {
+        let state = &self.view.state;
+        let removed = request.goals.iter().filter(|goal| goal.wanted == Some(Wanted::Removed(true)));
+        let removed = BTreeSet::from_iter(removed.map(|goal| goal.resource.as_str()));
+        let prunes = removed.contains(Resource::Cluster.to_string().as_str());
+        let is_named = |Opening { way, revision, .. }: &Opening| match way {
+            _ if request.goals.is_empty() => *revision >= request.revision,
+            Way::Host { name, .. } => removed.contains(format!("host/{name}").as_str()),
+            Way::Gateway { network, .. } | Way::Pool { network, .. } | Way::Unencrypted { network } => {
+                touched.networks.contains(network)
+                    || removed.contains(format!("network/{}", state.last_name(*network)).as_str())
+            }
+        };
+        still_open(state, &self.leading.lanes, |opening| prunes || is_named(opening))
+    }
+
+    /// Returns the obstacles. A named host that nothing could be written to is added to `goals`.
+    pub(super) fn judge_silent(
+        &self,
+        request: &v1::AwaitRequest,
+        touched: &Touched,
+        goals: &mut v1::GoalProgress,
+    ) -> Vec<String> {
+        let (state, mut obstacles) = (&self.view.state, Vec::new());
+        if request.include_unreachable {
+            return obstacles;
+        }
+        let silent = |host| self.leading.lane(host).filter(|lane| self.is_unreachable(lane));
+        for open in self.still_open(request, touched) {
+            if let Some(lane) = open.hosts.iter().copied().find_map(silent) {
+                obstacles.push(format!("{}; {}", open.sentence(state), way_out(state, lane.host)));
+            }
+        }
+        // Other hosts carry out a drain or a removal.
+        let named =
+            touched.hosts.iter().filter(|id| state.hosts().get(id).is_some_and(|it| it.is_eligible()));
+        for lane in named.copied().filter_map(silent) {
+            let (host, is_new) = (state.host_label(lane.host), has_never_answered(state, lane));
+            if is_new && request.stage() == Stage::Verified {
+                obstacles.push(format!("host {host} has never answered: {}", first_contact(&host)));
+            } else if is_new || request.goals.len() == 1 {
+                goals.empty.push(format!("host {host} is not programmed yet"));
+            }
+        }
+        obstacles
+    }
+}

@@ -93,9 +93,11 @@ const CONTROLLER_PORT: u16 = 7400;
 impl HostPort {
     /// Appends the usual port of controllers to a machine's address. Any other text stays as it is.
     pub fn with_default_port(text: &str) -> String {
+        let has_port =
+            |(host, port): (&str, &str)| host.parse::<Ipv6Addr>().is_ok() && port_of(port).is_some();
         match text.parse() {
             // `::1:7405` may lack the brackets instead.
-            Ok(_) if text.contains(':') && !text.ends_with(']') => text.to_owned(),
+            Ok(_) if text.rsplit_once(':').is_some_and(has_port) => text.to_owned(),
             Ok(Machine::Ip(address)) => SocketAddr::new(address, CONTROLLER_PORT).to_string(),
             Ok(Machine::Name(name)) => format!("{name}:{CONTROLLER_PORT}"),
             Err(_) => text.to_owned(),

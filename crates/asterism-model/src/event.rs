@@ -15,11 +15,14 @@ pub const MAX_EVENTS: usize = 1000;
 /// One event. It has the names of that time; an object that was already removed appears by its id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
-    /// Counts up by one with every event of the cluster.
+    /// Counts up by one with every event of a timeline.
     pub sequence: u64,
     pub at: Timestamp,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shared: Option<SharedEvent>,
+    /// The old and new values, if `kind` lacks them.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub difference: String,
     #[serde(flatten)]
     pub kind: EventKind,
 }
@@ -119,6 +122,14 @@ pub enum EventKind {
     },
     TokenUsed {
         node: Option<NodeId>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        name: Option<String>,
+    },
+    WebhookSet {
+        webhook: Name,
+    },
+    WebhookRemoved {
+        webhook: Name,
     },
     /// A change of the controllers' membership.
     MemberChanged {
@@ -359,8 +370,11 @@ impl fmt::Display for EventKind {
                 write!(f, "secrets are encrypted with cluster key {key_id}")
             }
             Self::CertificateRevoked { name, .. } => write!(f, "a certificate of `{name}` is revoked"),
-            Self::TokenUsed { node: Some(node) } => write!(f, "controller {node} used its join token"),
-            Self::TokenUsed { node: None } => f.write_str("the first admin used its join token"),
+            Self::TokenUsed { node: Some(node), .. } => write!(f, "controller {node} used its join token"),
+            Self::TokenUsed { name: Some(name), .. } => write!(f, "{name} used a join token"),
+            Self::TokenUsed { .. } => f.write_str("the first admin used its join token"),
+            Self::WebhookSet { webhook } => write!(f, "webhook {webhook} set"),
+            Self::WebhookRemoved { webhook } => write!(f, "webhook {webhook} removed"),
             Self::MemberChanged { node, change } => write!(f, "controller {node} {change}"),
             Self::TimelineBegun { epoch, cause } => {
                 write!(f, "{cause}: a new timeline begins, after epoch {epoch}")

@@ -85,7 +85,11 @@ fn parse_operation(verb: &str, words: &[&str], state: &NetworkState) -> Operatio
         "batch" => Operation::Batch(serde_json::from_str(&words.concat()).unwrap()),
         "json" => serde_json::from_str(&words.concat()).unwrap(),
         "session" => Operation::OpenSession,
-        "denied" => Operation::RecordDenied { method: first().to_owned() },
+        "denied" => Operation::RecordDenied {
+            method: first().to_owned(),
+            subject: String::new(),
+            details: String::new(),
+        },
         "claim" => Operation::ClaimEpoch { node: NodeId(parse_id(first(), 'c')) },
         "pool" => Operation::AddPool { name: parse_as(first()) },
         "remove-pool" => Operation::RemovePool { pool: parse_as(first()), force: words.contains(&"force") },
@@ -311,6 +315,7 @@ fn parse_gateway(word: &str) -> Option<Gateway> {
         bridge: bridge.into(),
         vlan,
         allow_unencrypted: options.contains(&"clear"),
+        confirmed: None,
     })
 }
 
@@ -382,6 +387,11 @@ fn parse_plan(word: &str, state: &NetworkState) -> (NetworkId, TopologyPlan) {
             .map_or(Wiring::Stars, |text| serde_json::from_value(text.into()).unwrap()),
         temporary_vni: option(&parts, "temporary").map(parse_vni),
         directed: None,
+        probers: option(&parts, "probers")
+            .iter()
+            .flat_map(|it| it.split('+'))
+            .map(|it| HostId(parse_id(it, 'h')))
+            .collect(),
     };
     (state.owner_id(NetworkId(parse_id(parts[0], 'n'))), plan)
 }

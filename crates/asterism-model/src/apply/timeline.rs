@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 
 use super::Applied;
 use crate::{
-    Command, Effect, EventKind, Host, HostId, Management, NetworkState, NodeId, Operation, Pool, PoolId,
-    Refusal, Reply, Timestamp, event::TimelineCause, pool::Standing,
+    Command, Effect, EventKind, FeatureLevel, Host, HostId, Management, NetworkState, NodeId, Operation,
+    Pool, PoolId, Refusal, Reply, Timestamp, event::TimelineCause, pool::Standing,
 };
 
 /// The number of epochs in each timeline's range. A leader that hosts refuse tries again with a new epoch at
@@ -24,6 +24,9 @@ pub(super) const SKIPPED_IDS: u32 = 1 << 12;
 
 /// A new timeline skips this many session ids. Each operator's command opens a session.
 const SKIPPED_SESSIONS: u64 = 1 << 32;
+
+/// The events of each timeline have their own range of numbers, so that a reader who resumes misses none.
+const EVENTS_PER_TIMELINE: u64 = 1_000_000_000;
 
 impl NetworkState {
     /// The timeline's number. It starts at 0, and each restore or recovery adds one.
@@ -39,6 +42,7 @@ impl NetworkState {
         self.events.clear();
         self.audit.clear();
         self.tokens.clear();
+        self.alarms = Default::default();
         self.history = Default::default();
         self
     }
@@ -55,6 +59,11 @@ impl NetworkState {
         let epoch = next_timeline(self.epoch.max(old.epoch))?;
         let taken_at = old.clock;
         let current = std::mem::replace(self, old.clone().for_restore());
+        // Only a new cluster takes the backup's webhooks: a URL that was removed must not return.
+        if !current.is_unused() || !current.webhooks.is_empty() {
+            self.webhooks = current.webhooks;
+        }
+        self.alarms = current.alarms;
         self.cluster = current.cluster;
         self.clock = current.clock.max(old.clock);
         self.epoch_holder = None;
@@ -71,6 +80,9 @@ impl NetworkState {
         self.history = current.history;
         self.tokens = current.tokens;
         self.revoked.extend(current.revoked.iter().cloned());
+        for certificate in current.certificates.values() {
+            self.record_certificate(certificate);
+        }
         self.last_audit = current.last_audit.max(old.last_audit);
         self.last_event = current.last_event.max(old.last_event);
         self.last_pool = current.last_pool.max(old.last_pool);
@@ -118,6 +130,9 @@ impl NetworkState {
         self.last_host = self.last_host.saturating_add(SKIPPED_IDS);
         self.last_network = self.last_network.saturating_add(SKIPPED_IDS);
         self.last_session = self.last_session.saturating_add(SKIPPED_SESSIONS);
+        if self.level >= FeatureLevel::EVENTS_BY_TIMELINE {
+            self.last_event = self.last_event.max(self.timeline().saturating_mul(EVENTS_PER_TIMELINE));
+        }
         self.record(EventKind::TimelineBegun { epoch, cause });
     }
 

@@ -99,7 +99,12 @@ impl Step {
                 Operation::RecordInventory {
                     pool,
                     epoch: state.epoch().saturating_sub(*epoch_lag),
-                    inventory: PoolInventory { uuid, master: XapiUuid(1), hosts: hosts.collect() },
+                    inventory: PoolInventory {
+                        uuid,
+                        master: XapiUuid(1),
+                        networks: [].into(),
+                        hosts: hosts.collect(),
+                    },
                 }
             }
             Draft::Forget { host, epoch_lag } => Operation::ForgetHost {
@@ -173,10 +178,7 @@ impl PlanDraft {
             Shape::Mesh => Wiring::Probing,
             Shape::Stars | Shape::OneStar => Wiring::Stars,
         };
-        Some((
-            network.id,
-            TopologyPlan { vni, stars, pool_center, next_pool, wiring, temporary_vni: None, directed: None },
-        ))
+        Some((network.id, TopologyPlan { stars, pool_center, next_pool, wiring, ..TopologyPlan::empty(vni) }))
     }
 
     fn star(&self, members: &[HostId], center: usize) -> Option<StarPlan> {
@@ -303,7 +305,7 @@ pub fn operation() -> impl Strategy<Value = Operation> {
     prop_oneof![
         1 => any::<bool>().prop_map(|again| if again { init() } else { another_init() }),
         2 => Just(Operation::OpenSession),
-        1 => Just(Operation::RecordDenied { method: "Write".to_owned() }),
+        1 => Just(Operation::RecordDenied { method: "Write".to_owned(), subject: String::new(), details: String::new() }),
         1 => any::<u64>().prop_map(|node| Operation::ClaimEpoch { node: NodeId(node) }),
         2 => pool_name().prop_map(|name| Operation::AddPool { name }),
         2 => (pool_name(), any::<bool>()).prop_map(|(pool, force)| Operation::RemovePool { pool, force }),

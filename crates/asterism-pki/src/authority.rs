@@ -208,7 +208,12 @@ impl Authority {
         let mut new = begin(&distinguished_name(&parts)?, key, starts, ends)?;
         new.set_issuer_name(self.certificate.subject_name())?;
         new.append_extension(BasicConstraints::new().critical().build()?)?;
-        new.append_extension(KeyUsage::new().critical().digital_signature().key_encipherment().build()?)?;
+        let mut usage = KeyUsage::new();
+        // Only RSA keys can encrypt.
+        if key.id() == Id::RSA {
+            usage.key_encipherment();
+        }
+        new.append_extension(usage.critical().digital_signature().build()?)?;
         let mut purposes = ExtendedKeyUsage::new();
         if subject.serves() {
             purposes.server_auth();

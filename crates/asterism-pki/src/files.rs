@@ -111,12 +111,16 @@ pub fn write_authority(dir: &Path, authority: &Authority) -> Result<(), PkiError
 /// # Errors
 /// One of the two is there already; then neither is written.
 pub fn write_pair(dir: &Path, name: &str, issued: &Issued) -> Result<(), PkiError> {
-    let (certificate, key) = (certificate_path(dir, name), key_path(dir, name));
-    if let Some(path) = [&certificate, &key].into_iter().find(|path| path.exists()) {
-        return Err(PkiError::Exists { path: path.clone() });
-    }
-    write_new(&key, issued.key_pem.as_bytes(), Readers::Owner)?;
-    write_new(&certificate, issued.certificate_pem.as_bytes(), Readers::All)
+    require_free(dir, name)?;
+    write_new(&key_path(dir, name), issued.key_pem.as_bytes(), Readers::Owner)?;
+    write_new(&certificate_path(dir, name), issued.certificate_pem.as_bytes(), Readers::All)
+}
+
+/// # Errors
+/// There is a certificate or a key of this name.
+pub fn require_free(dir: &Path, name: &str) -> Result<(), PkiError> {
+    let taken = [certificate_path(dir, name), key_path(dir, name)].into_iter().find(|path| path.exists());
+    taken.map_or(Ok(()), |path| Err(PkiError::Exists { path }))
 }
 
 /// Writes a directory as Xen Orchestra's plugin sdn-controller reads it: its option `cert-dir`.
@@ -158,6 +162,15 @@ pub fn replace_pair(dir: &Path, name: &str, issued: &Issued) -> Result<(), PkiEr
         asterism_file::write(path, text.as_bytes(), *readers, Existing::ReplaceKey)
             .map_err(io_error("replacing", path))
     })
+}
+
+/// Writes a pair, or replaces the one of this name.
+///
+/// # Errors
+/// As [`write_pair`] and [`replace_pair`].
+pub fn keep_pair(dir: &Path, name: &str, issued: &Issued) -> Result<(), PkiError> {
+    let write = if certificate_path(dir, name).exists() { replace_pair } else { write_pair };
+    write(dir, name, issued)
 }
 
 /// Writes a secret that does not belong to a certificate.

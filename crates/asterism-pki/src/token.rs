@@ -28,8 +28,17 @@ const NONCE: [u8; 12] = [0; 12];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Invitee {
-    Node { address: String },
-    Admin { cluster: String },
+    Node {
+        address: String,
+    },
+    /// From `asterismd init`, with the name `admin`.
+    Admin {
+        cluster: String,
+    },
+    Person {
+        cluster: String,
+        name: String,
+    },
 }
 
 /// It has no `Display`, so that no log message can contain it by accident.
@@ -92,8 +101,9 @@ impl Token {
     /// The token as one word for a shell.
     pub fn expose(&self) -> String {
         let (kind, name) = match &self.invitee {
-            Invitee::Node { address } => ("node", address),
-            Invitee::Admin { cluster } => ("admin", cluster),
+            Invitee::Node { address } => ("node", address.clone()),
+            Invitee::Admin { cluster } => ("admin", cluster.clone()),
+            Invitee::Person { cluster, name } => ("user", format!("{cluster} {name}")),
         };
         let pin = hex::decode(&self.pin).unwrap_or_default();
         let body = [&self.secret, &*pin, format!("{name} {}", self.endpoints.join(" ")).as_bytes()].concat();
@@ -129,6 +139,7 @@ impl Token {
         let mut words = str::from_utf8(rest).ok()?.split(' ').map(str::to_owned);
         let invitee = match kind {
             "node" => Invitee::Node { address: words.next()? },
+            "user" => Invitee::Person { cluster: words.next()?, name: words.next()? },
             _ => Invitee::Admin { cluster: words.next()? },
         };
         let token = Self { invitee, endpoints: words.collect(), pin: hex::encode(pin), secret: *secret };
@@ -146,7 +157,7 @@ impl FromStr for Token {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let problem = "the token is incomplete or altered; expected the whole word that begins with `node:` or `admin:`";
+        let problem = "the token is incomplete or altered; expected the whole word that begins with `node:`, `admin:` or `user:`";
         Self::decode(&String::from_iter(text.split_whitespace()))
             .ok_or_else(|| Pasted::explain(problem, text))
     }

@@ -241,3 +241,13 @@ fn certificates_of_a_companys_authority_name_it_exactly() {
         openssl("verify -purpose sslserver -CAfile ca.pem node.pem");
     }
 }
+
+#[test]
+fn only_an_rsa_key_may_encipher_keys() {
+    for keys in [Keys::Ecdsa, Keys::RSA_FOR_TESTS] {
+        let issued = authority().issue(&Subject::Other { name: "a".into(), names: Vec::new(), keys }, NOW, 1);
+        let certificate = openssl::x509::X509::from_pem(issued.unwrap().certificate_pem.as_bytes()).unwrap();
+        let text = String::from_utf8(certificate.to_text().unwrap()).unwrap();
+        assert_eq!(text.contains("Key Encipherment"), keys != Keys::Ecdsa, "{text}");
+    }
+}

@@ -43,6 +43,9 @@ pub enum ApiError {
     /// another replica.
     #[error("the leader refuses this controller: {0}")]
     ForwardingDenied(String),
+    /// The replica that the request is for can't be connected; nothing happened.
+    #[error("controller {} does not answer", .node.0)]
+    NoAnswer { node: NodeId },
     /// The leader can't reach a majority; nothing happened.
     #[error("no quorum: {0}")]
     NoQuorum(String),
@@ -125,7 +128,9 @@ impl ApiError {
             }
             Self::Invalid(error) => (Code::InvalidArgument, Reason::Invalid, error.field.as_str()),
             Self::NotFound(_) => (Code::NotFound, Reason::NotFound, ""),
-            Self::NotLeader { .. } | Self::ForwardingDenied(_) => (Code::Unavailable, Reason::NotLeader, ""),
+            Self::NotLeader { .. } | Self::ForwardingDenied(_) | Self::NoAnswer { .. } => {
+                (Code::Unavailable, Reason::NotLeader, "")
+            }
             Self::NoQuorum(_) => (Code::Unavailable, Reason::NoQuorum, ""),
             Self::Busy(_) => (Code::Unavailable, Reason::Busy, ""),
             Self::RateLimited(_) => (Code::ResourceExhausted, Reason::RateLimited, ""),

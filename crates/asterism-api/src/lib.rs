@@ -55,3 +55,6 @@ pub const SERVER_NAME: &str = "controller.asterism";
 /// Marks a forwarded request. The receiver answers it or reports that it does not lead, so two replicas that
 /// consider each other the leader do not forward in a loop.
 pub const FORWARDED: &str = "asterism-forwarded";
+
+/// In the leader's answers: the addresses of all members and invited controllers, separated by commas.
+pub const MEMBERS: &str = "asterism-members";

@@ -123,6 +123,7 @@ impl Client {
         match timeout(time_left, send(admin, time_left)).await {
             Ok(Ok(answer)) => {
                 self.connections().answered.insert(address.to_owned());
+                self.learn_members(answer.metadata());
                 Ok(answer.into_inner())
             }
             Ok(Err(status)) => {

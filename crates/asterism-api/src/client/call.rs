@@ -94,6 +94,11 @@ unary! {
     ExtendCertificatesRequest => extend_certificates -> ExtendCertificatesResponse, |_| Idempotent;
     IssueTokenRequest => issue_token -> IssueTokenResponse, |_| Idempotent;
     RevokeCertificateRequest => revoke_certificate -> RevokeCertificateResponse, |_| Idempotent;
+    SetWebhookRequest => set_webhook -> Receipt, |_| Idempotent;
+    RemoveWebhookRequest => remove_webhook -> Receipt, |_| Idempotent;
+    ListWebhooksRequest => list_webhooks -> ListWebhooksResponse, |_| ReadOnly;
+    ListCertificatesRequest => list_certificates -> ListCertificatesResponse, |_| ReadOnly;
+    ReportCertificateRequest => report_certificate -> ReportCertificateResponse, |_| Idempotent;
     ReportDeniedRequest => report_denied -> ReportDeniedResponse, |_| Unsafe;
     RotateKeysRequest => rotate_keys -> Receipt, |it| of_write(it.request_id);
     WriteRequest => write -> Receipt, |it| match it.operation {
@@ -134,6 +139,7 @@ unary! {
     REPLICAS;
     ChangeMembersRequest => change_members -> ChangeMembersResponse, |_| Idempotent;
     FinalizeUpgradeRequest => finalize_upgrade -> FinalizeUpgradeResponse, |_| Idempotent;
+    TestWebhookRequest => test_webhook -> WebhookTest, |_| ReadOnly;
     RotateSecretsRequest => rotate_secrets -> RotateSecretsResponse, |_| Idempotent;
     // A change of the leader does not change the state.
     TransferLeadershipRequest => transfer_leadership -> TransferLeadershipResponse, |_| ReadOnly;
@@ -202,7 +208,7 @@ impl ServerStreaming for v1::WatchEventsRequest {
     }
 
     fn advance(&mut self, item: &v1::Event) {
-        self.after = item.sequence;
+        (self.after, self.after_at_ms) = (item.sequence, item.at_ms);
     }
 
     fn is_complete(&self, _last: Option<&v1::Event>) -> bool {

@@ -31,4 +31,6 @@ pub(super) struct Connections {
     pub answered: BTreeSet<String>,
     /// The replica to ask first: it answered last, or was named as the leader.
     pub preferred: Option<String>,
+    /// As a leader has last named them; empty unless the client follows them.
+    pub members: Vec<String>,
 }

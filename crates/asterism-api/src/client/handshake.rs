@@ -47,7 +47,7 @@ const KNOWN: [(&str, &str, bool); 13] = [
 
 const OTHER_AUTHORITY: &str =
     "the controller's certificate was signed by a CA that this client does not trust";
-const NOT_YET: &str = "the controller's certificate is not valid yet, according to this machine's clock";
+const NOT_YET: &str = "the controller's certificate is not valid yet: this machine's clock is behind, or its issuer's was ahead";
 
 /// The certificate problem behind an error, if any. rustls reports these as `InvalidData`.
 pub(super) fn certificate_problem(error: &(dyn Error + 'static)) -> Option<CertificateProblem> {

@@ -8,6 +8,7 @@ mod attempt;
 mod call;
 mod channel;
 mod handshake;
+mod members;
 mod nearby;
 mod restore;
 mod security;
@@ -27,6 +28,7 @@ use tonic::{Request, Response, Status};
 
 pub use call::{Retry, ServerStreaming, Unary};
 pub use channel::{Channel, channel};
+pub use members::MemberStore;
 pub use restore::RestoreSnapshot;
 pub use security::Security;
 pub use stream::Follow;
@@ -89,6 +91,7 @@ pub struct Client {
     /// In this round; see [`CONNECT_TIMEOUT`].
     connect_timeout: Duration,
     on_delay: Option<fn(&str)>,
+    member_store: Option<Arc<dyn MemberStore>>,
 }
 
 impl Clone for Client {
@@ -99,6 +102,7 @@ impl Clone for Client {
             connections: self.connections.clone(),
             nearby: self.nearby.clone(),
             local: self.local.clone(),
+            member_store: self.member_store.clone(),
             session: None,
             ..*self
         }
@@ -138,6 +142,7 @@ impl Client {
             session: None,
             connect_timeout: CONNECT_TIMEOUT,
             on_delay: None,
+            member_store: None,
         }
     }
 
@@ -278,10 +283,10 @@ impl Client {
 
     /// All endpoints, in reverse order of attempts.
     fn round(&self) -> Vec<String> {
-        let preferred = self.connections().preferred.clone();
+        let Connections { preferred, members, .. } = &*self.connections();
         let nearby = self.nearby.get().into_iter().flatten();
         let mut round: Vec<String> =
-            preferred.iter().chain(nearby).chain(&self.config.endpoints).cloned().collect();
+            preferred.iter().chain(nearby).chain(&self.config.endpoints).chain(members).cloned().collect();
         let mut seen = BTreeSet::new();
         round.retain(|address| seen.insert(address.clone()));
         round.reverse();

@@ -131,6 +131,10 @@ fn hint(error: &anyhow::Error) -> &'static str {
         Some(failure) if failure.is(Reason::NoQuorum) => {
             "\n`asterctl cluster status` shows which controllers are missing; reads with --stale need no quorum"
         }
+        // The field of a configuration begins with its resource, and `apply` has its own hint.
+        Some(failure) if failure.is(Reason::PasswordMissing) && failure.field == "access.password" => {
+            "; check the address, and add --password or --password-file"
+        }
         Some(_) | None => "",
     }
 }

@@ -69,6 +69,41 @@ test!(an_access_is_changed_and_what_is_not_named_stays, |setup| {
     assert_eq!((access.user, access.addresses), ("root".to_owned(), vec![pool.url("h1")]));
 });
 
+test!(the_stored_password_goes_to_no_new_address_and_under_no_new_trust, |setup| {
+    let (pool, other) = (setup.start_xapi(89), asterism_rig::pool::pool(90, 1));
+    setup.cluster.add_xapi_pool("xcp", &pool).await;
+    let (own, elsewhere) = (pool.url("h1"), other.url("h1"));
+    let [known, new] = [&pool, &other].map(|it| it.fingerprint("h1").unwrap());
+    let apply = |name: &str, address: &str, fingerprints: &[&String]| {
+        let xapi = serde_json::json!({"addresses": [address], "trust": {"fingerprints": fingerprints}});
+        let file = serde_json::json!({"pools": [{"name": "xcp", "xapi": xapi}]});
+        std::fs::write(setup.path(name), file.to_string()).unwrap();
+        format!("apply -f $DIR/{name} --dry-run")
+    };
+    let attempts = [
+        format!("pool update xcp --xapi {elsewhere} --trust-on-first-use"),
+        format!("pool update xcp --xapi $XAPI --xapi {elsewhere} --dry-run"),
+        format!("pool update xcp --fingerprint $FINGERPRINT --fingerprint {new}"),
+        "pool update xcp --trust-on-first-use".into(),
+        "pool update xcp --xapi-ca $DIR/ca.pem".into(),
+        apply("moved.json", &elsewhere, &[&known, &new]),
+        apply("trusting.json", &own, &[&new]),
+    ];
+    for words in &attempts {
+        let message = setup.exits(3, words);
+        assert!(message.contains("the stored password is not sent"), "{message}");
+    }
+    assert!(other.calls().is_empty());
+    let audit = setup.ok("audit -o json");
+    assert!(
+        audit.matches("stored_password").count() == attempts.len() && audit.contains(&elsewhere),
+        "{audit}"
+    );
+
+    setup.ok(&apply("outdated.json", &own, &[&known, &new]));
+    setup.ok("pool update xcp --trust-on-first-use --password-file $DIR/password --wait committed");
+});
+
 test!(a_transport_is_named_as_its_pool_knows_it, |setup| {
     let pool = setup.start_xapi(86);
     pool.set_enabled("h2", false);

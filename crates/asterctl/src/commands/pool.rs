@@ -164,20 +164,20 @@ impl Show {
 /// Change the address, user, password or certificate for the XAPI of a pool.
 ///
 /// Other settings are kept. The leader tests the new settings before it stores them. Networks and hosts are
-/// not affected.
+/// not affected. A new address or certificate needs the password again: the stored one is not sent there.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   asterctl pool update xcp --password                  # asks for the new password
   asterctl pool update xcp --password-file pw
-  asterctl pool update xcp --fingerprint AB:CD:...     # its hosts have new certificates
-  asterctl pool update xcp --xapi https://10.30.0.2 --xapi https://10.30.0.3")]
+  asterctl pool update xcp --password --fingerprint AB:CD:...   # its hosts have new certificates
+  asterctl pool update xcp --password --xapi https://10.30.0.2 --xapi https://10.30.0.3")]
 pub struct Update {
     /// Pool to change
     #[arg(value_name = "POOL")]
     pool: Name,
 
-    /// Change the password [from ASTERISM_XAPI_PASSWORD, or a prompt]
+    /// Enter the password [from ASTERISM_XAPI_PASSWORD, or a prompt]
     #[arg(long, conflicts_with = "password_file", help_heading = "XAPI")]
     password: bool,
 

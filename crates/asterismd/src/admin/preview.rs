@@ -10,7 +10,7 @@ use asterism_model::{
 };
 use asterism_raft::View;
 
-use super::{AdminService, snapshot};
+use super::{AdminService, snapshot, webhooks::Webhooks};
 use crate::busy::run_blocking;
 
 impl AdminService {
@@ -24,32 +24,36 @@ impl AdminService {
             self.writer.check(&operation).await?;
             run_blocking(|| self.preview_operation(&view, &operation))
         };
-        let (is_change, warnings) =
-            match request.change.ok_or_else(|| FieldError::new("change", "missing"))? {
-                Change::Write(write) => return of_operation(self.writer.prepare(write).await?).await,
-                Change::AddXapiPool(pool) => return of_operation(self.pools.addition(pool).await?.0).await,
-                Change::ChangeXapiAccess(pool) => {
-                    return of_operation(self.pools.access_change(pool).await?.0).await;
-                }
-                Change::RotateKeys(_) => return of_operation(self.writer.new_tunnel_keys(false)?).await,
-                _ if caller.role < AccessRole::Admin => {
-                    let problem =
-                        format!("this change needs the role admin; this certificate has {}", caller.role);
-                    return Err(ApiError::NotPermitted(problem));
-                }
-                Change::RestoreSnapshot(file) => {
-                    return run_blocking(|| self.preview_restore(&view, &file.content));
-                }
-                Change::AcceptDataLoss(_) => run_blocking(|| self.reader.effect_of_loss(&view.state))?,
-                // Changes of the controllers affect no VM.
-                Change::ChangeMembers(change) => self.members.preview(change).await?,
-                Change::TransferLeadership(transfer) => {
-                    (self.members.preview_transfer(transfer.to).await?, Vec::new())
-                }
-                Change::FinalizeUpgrade(_) => (self.upgrades.preview().await?, Vec::new()),
-                Change::RotateSecrets(_) => self.key_rotation.preview().await?,
-                Change::RevokeCertificate(revoke) => (self.certificates.preview(&revoke).await?, Vec::new()),
-            };
+        let (is_change, warnings) = match request
+            .change
+            .ok_or_else(|| FieldError::new("change", "missing"))?
+        {
+            Change::Write(write) => return of_operation(self.writer.prepare(write).await?).await,
+            Change::AddXapiPool(pool) => return of_operation(self.pools.addition(pool).await?.0).await,
+            Change::ChangeXapiAccess(pool) => {
+                return of_operation(self.pools.access_change(caller, pool).await?.0).await;
+            }
+            Change::RotateKeys(_) => return of_operation(self.writer.new_tunnel_keys(false)?).await,
+            _ if caller.role < AccessRole::Admin => {
+                let problem =
+                    format!("this change needs the role admin; this certificate has {}", caller.role);
+                return Err(ApiError::NotPermitted(problem));
+            }
+            Change::RestoreSnapshot(file) => {
+                return run_blocking(|| self.preview_restore(&view, &file.content));
+            }
+            Change::AcceptDataLoss(_) => run_blocking(|| self.reader.effect_of_loss(&view.state))?,
+            // Changes of the controllers affect no VM.
+            Change::ChangeMembers(change) => self.members.preview(change).await?,
+            Change::TransferLeadership(transfer) => {
+                (self.members.preview_transfer(transfer.to).await?, Vec::new())
+            }
+            Change::FinalizeUpgrade(_) => (self.upgrades.preview().await?, Vec::new()),
+            Change::SetWebhook(set) => (Webhooks::preview(&view, self.webhooks.setting(set)?)?, Vec::new()),
+            Change::RemoveWebhook(it) => (Webhooks::preview(&view, Webhooks::removal(&it)?)?, Vec::new()),
+            Change::RotateSecrets(_) => self.key_rotation.preview().await?,
+            Change::RevokeCertificate(revoke) => (self.certificates.preview(&revoke).await?, Vec::new()),
+        };
         let effect =
             run_blocking(|| based_on(&view, v1::AppliedConfiguration { warnings, ..Default::default() }));
         Ok(v1::WritePreview { choices: Vec::new(), effect: Some(effect), is_change })

@@ -198,7 +198,7 @@ pub fn session_config(
         HostTrust::Unreported => {
             return Err(
                 "its pool does not list its certificate: give the CA that signed the certificates of the pool's \
-                hosts (`asterctl pool update --xapi-ca`)"
+                hosts (`asterctl pool update --password --xapi-ca`)"
                     .into(),
             );
         }

@@ -10,10 +10,11 @@ use asterism_api::{
     labels, v1,
 };
 use asterism_model::{
-    Name, NetworkState, Pool, Refusal, SecretOwner, TransportName, XapiAccess, XapiTrust,
+    Caller, Name, NetworkState, Pool, Refusal, SecretOwner, TransportName, XapiAccess, XapiTrust,
     apply::MAX_POOLS,
     config::{PoolConfig, Request, Resource, TestedAccess},
 };
+use asterism_planner::gateway::Source;
 use asterism_raft::View;
 use asterism_xapi::PoolSurvey;
 use futures::future::try_join_all;
@@ -21,7 +22,10 @@ use futures::future::try_join_all;
 use super::Configurator;
 use crate::{
     admin::{
-        pools::{sealing, stored_password},
+        pools::{
+            password::{StoredLogin, is_stored, trusted_part},
+            sealing,
+        },
         rotation::cluster_keys,
     },
     pools::{survey, trust_at_first},
@@ -34,6 +38,7 @@ type Transports = BTreeMap<Name, Vec<v1::PoolTransport>>;
 impl Configurator {
     pub(super) async fn prepare_pools(
         &self,
+        caller: &Caller,
         view: &View,
         request: &mut Request,
         passwords: &BTreeMap<String, v1::Secret>,
@@ -44,21 +49,22 @@ impl Configurator {
             return Err(Refusal::TooMany { what: "pools".into(), limit: MAX_POOLS }.into());
         }
         let tests = pools.iter().map(|pool| async {
-            let tested = self.test_access(&view.state, pool, passwords.get(pool.name.as_str())).await;
+            let tested = self.test_access(caller, &view.state, pool, passwords.get(pool.name.as_str())).await;
             tested.map_err(|error| error.of(&Resource::Pool(pool.name.clone())))
         });
-        let (mut transports, mut surveyed) = (Transports::new(), Transports::new());
+        let mut transports = Transports::new();
         for (pool, tested) in pools.iter().zip(try_join_all(tests).await?) {
             let Some((access, seen)) = tested else { continue };
             request.accesses.insert(pool.name.clone(), access);
-            transports.insert(pool.name.clone(), networks_of(&seen, true));
-            surveyed.insert(pool.name.clone(), networks_of(&seen, false));
+            transports.insert(pool.name.clone(), networks_of(&seen));
         }
         for network in &mut request.wanted.networks {
             let resource = Resource::Network(network.name.clone());
             if let Some(gateway) = &mut network.gateway {
-                let networks = surveyed.get(&gateway.pool).cloned();
-                self.writer.resolve_gateway(gateway, networks).map_err(|error| error.of(&resource))?;
+                let surveyed = request.accesses.get(&gateway.pool).map(|it| &it.inventory);
+                self.writer
+                    .resolve_gateway(&network.name, gateway, Source::File, surveyed)
+                    .map_err(|error| error.of(&resource))?;
             }
             for (pool, attachment) in network.pools.iter_mut().filter(|(_, it)| it.transport.is_none()) {
                 let Some(label) = attachment.xapi_network.take() else { continue };
@@ -72,6 +78,7 @@ impl Configurator {
     /// Logs in if the pool is new or its access differs. `None` if there is nothing to store.
     async fn test_access(
         &self,
+        caller: &Caller,
         state: &NetworkState,
         pool: &PoolConfig,
         password: Option<&v1::Secret>,
@@ -84,19 +91,9 @@ impl Configurator {
         let asked = convert::access_from_config(wanted, password)?;
         let is_satisfied = known.is_some_and(|known| wanted.is_satisfied_by(&known.access));
         let keys = cluster_keys(&self.credentials)?;
-        let stored = known.map(|known| stored_password(&keys, known));
-        let (password, has_new_password) = match (asked.password, stored) {
-            (None, _) if is_satisfied => return Ok(None),
-            (None, Some(stored)) => (stored?, false),
-            (None, None) => {
-                let problem = "a new pool needs a password".into();
-                return Err(ApiError::Pool { reason: Reason::PasswordMissing, field: "access", problem });
-            }
-            (Some(given), stored) => {
-                let is_new = stored.and_then(Result::ok).is_none_or(|stored| stored.expose() != given.text);
-                (Secret::new(given.text), is_new)
-            }
-        };
+        let given = asked.password.map(|given| Secret::new(given.text));
+        let has_new_password =
+            given.as_ref().is_some_and(|given| !known.is_some_and(|known| is_stored(&keys, known, given)));
         if is_satisfied && !has_new_password {
             return Ok(None);
         }
@@ -106,8 +103,38 @@ impl Configurator {
             (_, None) => TrustRequest::FirstUse,
         };
         let (addresses, user, uuid) = (asked.addresses, wanted.user.clone(), known.map(|known| known.uuid));
-        let config = self.pools.with(addresses.clone(), &user, &password, trust_at_first(&trust), uuid);
-        let seen = survey(&config).await?;
+        let config = |password: &Secret, trust: &TrustRequest| {
+            self.pools.with(addresses.clone(), &user, password, trust_at_first(trust), uuid)
+        };
+        let (seen, password) = match (given, known) {
+            (Some(given), _) => (survey(&config(&given, &trust)).await?, given),
+            (None, Some(known)) => {
+                let login = StoredLogin {
+                    consensus: &self.consensus,
+                    caller,
+                    pool: &pool.name,
+                    known,
+                    addresses: &addresses,
+                };
+                // The other fingerprints may be outdated ones, which the pool's report replaces.
+                let part = trusted_part(&trust, &known.access.trust);
+                let used = part.as_ref().unwrap_or(&trust);
+                let password = login.password(&keys, used).await?;
+                let seen = survey(&config(&password, used)).await;
+                let needs_all = seen.as_ref().map_or_else(
+                    |error| matches!(error, ApiError::Pool { reason: Reason::XapiFingerprint, .. }),
+                    |seen| !reports_all(seen),
+                );
+                if part.is_some() && needs_all {
+                    return Err(login.deny().await);
+                }
+                (seen?, password)
+            }
+            (None, None) => {
+                let problem = "a new pool needs a password".into();
+                return Err(ApiError::Pool { reason: Reason::PasswordMissing, field: "access", problem });
+            }
+        };
         let trust = confirmed_trust(trust, &seen);
         let is_same = |it: &XapiAccess| (&it.addresses, &it.user, &it.trust) == (&addresses, &user, &trust);
         if !has_new_password && known.is_some_and(|known| is_same(&known.access)) {
@@ -145,18 +172,21 @@ impl Configurator {
 /// If the pool reports the certificates of all hosts, they replace the given fingerprints, as they do at each
 /// change of its inventory. An outdated fingerprint in a file is therefore not a change.
 fn confirmed_trust(trust: TrustRequest, seen: &PoolSurvey) -> XapiTrust {
-    let reports_all = seen.hosts.values().all(|host| host.fingerprint.is_some());
     let mut fingerprints = match trust {
         TrustRequest::Given(authority @ XapiTrust::Authority(_)) => return authority,
-        TrustRequest::Given(XapiTrust::Fingerprints(given)) if !reports_all => given,
+        TrustRequest::Given(XapiTrust::Fingerprints(given)) if !reports_all(seen) => given,
         TrustRequest::Given(XapiTrust::Fingerprints(_)) | TrustRequest::FirstUse => BTreeSet::new(),
     };
     fingerprints.extend(seen.hosts.values().filter_map(|host| host.fingerprint).chain(seen.certificate));
     XapiTrust::Fingerprints(fingerprints)
 }
 
-fn networks_of(seen: &PoolSurvey, needs_address: bool) -> Vec<v1::PoolTransport> {
-    let usable = seen.networks.iter().filter(|it| !needs_address || it.hosts.values().any(Option::is_some));
+fn reports_all(seen: &PoolSurvey) -> bool {
+    seen.hosts.values().all(|host| host.fingerprint.is_some())
+}
+
+fn networks_of(seen: &PoolSurvey) -> Vec<v1::PoolTransport> {
+    let usable = seen.networks.iter().filter(|it| it.hosts.values().any(Option::is_some));
     usable
         .map(|it| v1::PoolTransport {
             name: it.bridge.clone(),

@@ -1,6 +1,7 @@
 //! Adds, changes and checks XCP-ng pools. The leader examines a pool before anything is stored.
 
 mod adopt;
+pub(super) mod password;
 mod vif_map;
 
 use asterism_api::{ApiError, FieldError, Reason, convert, v1};
@@ -22,7 +23,7 @@ use crate::{
         preflight::{self, CheckInput, History},
         survey, survey_to_proto, trust_at_first, trust_to_keep,
     },
-    secrets::{Keyring, Secret, SecretError},
+    secrets::{Secret, SecretError},
 };
 
 /// Answers the calls that contact a pool's XAPI.
@@ -67,6 +68,7 @@ impl XapiPools {
     /// Logs in to a pool with a changed access.
     pub async fn access_change(
         &self,
+        caller: Caller,
         request: v1::ChangeXapiAccessRequest,
     ) -> Result<(Operation, PoolSurvey), ApiError> {
         let name = convert::parse_name("pool", &request.pool)?;
@@ -76,13 +78,20 @@ impl XapiPools {
         let keys = cluster_keys(&self.credentials)?;
         let key = keys.current(view.state.secrets_key()).map_err(sealing)?;
         let (known, owner) = (&xapi.access, SecretOwner::XapiPassword(xapi.uuid));
-        let password = match asked.password {
-            Some(given) => Secret::new(given.text),
-            None => stored_password(&keys, xapi)?,
-        };
         let addresses = if asked.addresses.is_empty() { known.addresses.clone() } else { asked.addresses };
         let user = asked.user.unwrap_or_else(|| known.user.clone());
         let trust = asked.trust.unwrap_or_else(|| convert::TrustRequest::Given(known.trust.clone()));
+        let login = password::StoredLogin {
+            consensus: &self.consensus,
+            caller: &caller,
+            pool: &name,
+            known: xapi,
+            addresses: &addresses,
+        };
+        let password = match asked.password {
+            Some(given) => Secret::new(given.text),
+            None => login.password(&keys, &trust).await?,
+        };
         let at_first = trust_at_first(&trust);
         let config = self.pools.with(addresses.clone(), &user, &password, at_first, Some(xapi.uuid));
         let seen = survey(&config).await?;
@@ -122,8 +131,8 @@ impl XapiPools {
         if let Some((pool, _)) = stored.filter(|(_, xapi)| is_stored && xapi.refused_at.is_some()) {
             self.accept_account(pool, view.state.epoch()).await;
         }
-        let stored = stored.map(|(_, xapi)| xapi);
-        let known = stored.and_then(|xapi| xapi.authority.as_ref());
+        let known = stored.and_then(|(_, xapi)| xapi.authority.as_ref());
+        let stored = stored.map(|(pool, _)| (&*view.state, pool));
         let former = known.map(|known| known.ours).filter(|ours| Some(*ours) != authority);
         let history = match known {
             None => History::None,
@@ -131,7 +140,8 @@ impl XapiPools {
             Some(_) => History::Ours,
         };
         let may_anchor = view.state.level() >= FeatureLevel::TUNNEL_ANCHORS;
-        let input = CheckInput { survey: &seen, ports: &ports, authority, former, history, may_anchor };
+        let input =
+            CheckInput { survey: &seen, ports: &ports, authority, former, history, may_anchor, stored };
         let items = preflight::judge(&input);
         Ok(v1::PoolCheck { survey: Some(survey_to_proto(&seen)), items })
     }
@@ -183,14 +193,6 @@ fn find_xapi<'a>(view: &'a View, name: &asterism_model::Name) -> Result<(&'a Poo
     let pool = pool.ok_or_else(|| ApiError::NotFound(format!("there is no pool `{name}`")))?;
     let xapi = pool.xapi().ok_or_else(|| Refusal::PoolIsStatic { pool: name.clone() })?;
     Ok((pool, xapi))
-}
-
-pub(super) fn stored_password(keys: &Keyring, pool: &XapiPool) -> Result<Secret, ApiError> {
-    keys.open(SecretOwner::XapiPassword(pool.uuid), &pool.access.password).map_err(|error| ApiError::Pool {
-        reason: Reason::NoClusterKey,
-        field: "access.password",
-        problem: format!("the stored password can't be used: {error}"),
-    })
 }
 
 pub(super) fn sealing(error: SecretError) -> ApiError {

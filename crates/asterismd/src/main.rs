@@ -55,7 +55,9 @@ enum Command {
     /// Writes the configuration and the certificates, starts the service, and prints one command for each
     /// other controller and one for your own machine. With --config, or without systemd, the controller runs
     /// in the foreground instead.
-    #[command(after_help = "Examples:\n  asterismd init 10.0.0.1 10.0.0.2 10.0.0.3")]
+    #[command(
+        after_help = "Examples:\n  asterismd init 10.0.0.1 10.0.0.2 10.0.0.3\n  asterismd init 10.0.0.4 10.0.0.5 10.0.0.6 --restore asterism.snapshot --dir /run/stars"
+    )]
     Init {
         /// Addresses of all controllers, this machine first; the default port is 7400
         #[arg(value_name = "ADDRESS", required = true, value_parser = |text: &str| HostPort::reachable(&HostPort::with_default_port(text)))]
@@ -63,13 +65,20 @@ enum Command {
         /// Cluster name
         #[arg(long, default_value = "stars")]
         name: Name,
+        /// Restore the cluster from this backup, after all of its controllers were lost
+        #[arg(long, value_name = "FILE", requires = "dir", conflicts_with = "name")]
+        restore: Option<PathBuf>,
+        /// For --restore: a copy of the CA's directory, such as ~/.config/asterism/stars. Delete it
+        /// afterwards
+        #[arg(long, value_name = "DIR", requires = "restore")]
+        dir: Option<PathBuf>,
     },
     /// Make this machine a controller of an existing cluster
     ///
     /// Fetches the certificates, writes the configuration, and starts the controller as `init` does.
     Join {
-        /// Token from `asterismd init` or `asterctl member add --token`; `-` reads it from standard input
-        token: String,
+        /// Token from `asterismd init` or `asterctl member add --token` [default: from standard input]
+        token: Option<String>,
     },
     /// Recover a cluster from this node alone after a majority is permanently lost
     ///
@@ -141,10 +150,14 @@ fn start(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         Some(Command::Init { .. } | Command::Join { .. }) if arguments.check => {
             anyhow::bail!("--check: expected it without a command")
         }
-        Some(Command::Init { addresses, name }) => {
-            return finish(setup::init(&arguments.config, name.clone(), addresses.clone())?);
+        Some(Command::Init { addresses, name, restore, dir }) => {
+            let origin = match restore.as_ref().zip(dir.as_ref()) {
+                Some((backup, dir)) => setup::Origin::restore(backup, dir)?,
+                None => setup::Origin::create(name.clone())?,
+            };
+            return finish(setup::init(&arguments.config, origin, addresses.clone())?);
         }
-        Some(Command::Join { token }) => return finish(setup::join(&arguments.config, token)?),
+        Some(Command::Join { token }) => return finish(setup::join(&arguments.config, token.as_deref())?),
         Some(Command::Dev { dir, listen }) => return develop(dir.as_deref(), listen),
         Some(Command::Recover { from, yes }) => Some((from.clone(), *yes)),
         None => None,
@@ -154,6 +167,7 @@ fn start(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         return Ok(check(&config, &arguments.config.display()));
     }
     logging::init(&config.log)?;
+    startup::keep_private(&config.data_dir);
     let runtime = runtime()?;
     if let Some((from, yes)) = recovery {
         return runtime.block_on(asterismd::recover::run(config, from, yes));
@@ -195,6 +209,7 @@ fn run_introduced(
     introduction: impl Future<Output = anyhow::Result<String>>,
 ) -> anyhow::Result<Exit> {
     logging::init(&config.log)?;
+    startup::keep_private(&config.data_dir);
     let introduction = async {
         match introduction.await {
             // The cluster works even if stdout is closed.

@@ -3,11 +3,13 @@
 //! Startup stops at the first error. [`check`] reports all errors. It changes nothing on disk, and does not
 //! disturb a replica that runs with the same configuration.
 
-use std::sync::Arc;
+use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, sync::Arc};
 
 use anyhow::Context as _;
 use asterism_model::chain;
 use asterism_raft::{StartError, occupant, rehearse};
+use nix::sys::stat::{Mode, umask};
+use tracing::warn;
 
 use crate::{
     Config, agreement, backups,
@@ -35,6 +37,24 @@ impl Startup {
         }
         backups::check_writable(&config.snapshots)?;
         Ok(Self { credentials, ports: Ports::take(config)? })
+    }
+}
+
+/// Hides from other users what this process creates, as the systemd unit does, and what earlier versions have
+/// left readable. An existing `data_dir` keeps its own mode, since it may have other uses.
+pub fn keep_private(data_dir: &Path) {
+    umask(Mode::S_IRWXG | Mode::S_IRWXO);
+    for entry in fs::read_dir(data_dir).into_iter().flatten().flatten() {
+        let path = entry.path();
+        let is_ours =
+            path.file_stem().is_some_and(|it| it == "log" || it == "snapshots" || it == "set-aside");
+        let is_open = fs::metadata(&path).is_ok_and(|it| it.is_dir() && it.permissions().mode() & 0o007 != 0);
+        if is_ours
+            && is_open
+            && let Err(error) = fs::set_permissions(&path, fs::Permissions::from_mode(0o700))
+        {
+            warn!(dir = %path.display(), %error, "other users can read this controller's data");
+        }
     }
 }
 

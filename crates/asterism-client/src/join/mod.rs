@@ -3,6 +3,7 @@
 //! The holder has no certificate yet, so the exchange is not gRPC. It sends the token's proof and a random id
 //! of its attempt. The replica sends one [`Answer`] in JSON, and closes the connection.
 
+mod input;
 mod payload;
 
 use std::{
@@ -21,11 +22,13 @@ use asterism_pki::{
 };
 use serde::{Deserialize, Serialize};
 
-pub use payload::{Payload, SHARED_FILES};
+pub use input::read_token;
+pub use payload::Payload;
 
+/// The name of the admin that `asterismd init` creates.
+pub const FIRST_ADMIN: &str = "admin";
 /// The limit of an encrypted payload, in bytes.
 pub const MAX_PAYLOAD: usize = 64 << 10;
-const MAX_TOKEN: u64 = 4096;
 const STEP_TIMEOUT: Duration = Duration::from_secs(6);
 const PAUSE: Duration = Duration::from_millis(300);
 
@@ -48,22 +51,16 @@ pub async fn issue(
     payload: &Payload,
 ) -> Result<String> {
     let authority = Certificate::from_pem("the CA", authority.certificate_pem().as_bytes())?;
+    let certificate = match &invitee {
+        Invitee::Node { .. } => String::new(),
+        Invitee::Admin { .. } => payload.pair(FIRST_ADMIN)?.certificate_pem,
+        Invitee::Person { name, .. } => payload.pair(name)?.certificate_pem,
+    };
     let (token, sealed) = Token::seal(invitee, endpoints, &authority, &serde_json::to_vec(payload)?)?;
     let (id, node) = (token::id_of(&token.proof()), payload.node.map(|node| node.0));
-    client.call(v1::IssueTokenRequest { id, node, parcel: sealed }).await?;
+    client.call(v1::IssueTokenRequest { id, node, parcel: sealed, certificate }).await?;
     let command = if node.is_some() { "asterismd join" } else { "asterctl context join" };
     Ok(format!("{command} {}", token.expose()))
-}
-
-/// Parses an argument. `-` stands for a line of standard input, which no log of commands shows.
-pub fn read_token(argument: &str) -> Result<Token, String> {
-    if argument != "-" {
-        return argument.parse();
-    }
-    let mut line = String::new();
-    io::BufRead::read_line(&mut io::stdin().lock().take(MAX_TOKEN), &mut line)
-        .map_err(|error| format!("reading the token: {error}"))?;
-    line.parse()
 }
 
 /// Uses the token up. Blocks, and tries the replicas until the timeout.

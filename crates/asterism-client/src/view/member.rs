@@ -172,24 +172,26 @@ pub fn node_config(node: u64, address: &HostPort, cluster: &str, authority: &str
         # Create its certificate with `asterctl pki issue --node {node} --address {}`.\n\
         # Copy the other files in certificates/ from another controller.\n{}",
         address.host(),
-        node_settings(node, address, cluster, DATA_DIR, authority)
+        node_settings(node, address, address.host(), cluster, DATA_DIR, authority)
     )
 }
 
 /// The data directory of the packaged unit.
 pub const DATA_DIR: &str = "/var/lib/asterism";
 
-/// The keys that every node's configuration needs. `authority` names the CA that hosts trust.
+/// The keys that every node's configuration needs. `authority` names the CA that hosts trust. `resolved` is
+/// the IP address behind `address`, or its name if that is unknown here.
 pub fn node_settings(
     node: u64,
     address: &HostPort,
+    resolved: &Machine,
     cluster: &str,
     data_dir: &str,
     authority: &str,
 ) -> String {
     let port = address.port();
     // Listen on all addresses of the advertised family. A DNS name may resolve to either family.
-    let (all, note) = match address.host() {
+    let (all, note) = match resolved {
         Machine::Ip(IpAddr::V6(_)) => ("[::]", String::new()),
         Machine::Ip(IpAddr::V4(_)) => ("0.0.0.0", String::new()),
         Machine::Name(_) => {

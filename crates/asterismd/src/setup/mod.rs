@@ -2,6 +2,7 @@
 //!
 //! Each returns the prepared [`Site`], and the work that remains once the controller runs.
 
+mod origin;
 mod site;
 
 use std::{path::Path, time::Duration};
@@ -12,23 +13,24 @@ use asterism_api::{
     client::ATTEMPT_TIMEOUT,
     v1::{self, change_members_request::Change},
 };
-use asterism_client::join::{self, Payload};
-use asterism_model::{AccessRole, ClusterId, HostPort, Name, NodeId};
-use asterism_pki::{AUTHORITY_DAYS, Authority, CLUSTER_KEY, Issued, Keys, Subject, files, token::Invitee};
+use asterism_client::join::{self, FIRST_ADMIN, Payload};
+use asterism_model::{AccessRole, HostPort, NodeId};
+use asterism_pki::{Subject, token::Invitee};
 use tokio::time::{sleep, timeout};
 
 use crate::{clock::Clock, members::MAX_VOTERS};
+pub use origin::Origin;
 pub use site::{PACKAGED_CONFIG, Site};
 
 /// The limit for each step that needs the cluster.
 const TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Sets up the first controller. The keys of the CAs and of the admin exist only in this process, and in the
-/// encrypted payload of the admin's token.
+/// Sets up the first controller. It stores the keys of the CAs and of the admin only in the encrypted
+/// payload of the admin's token.
 pub fn init(
     config: &Path,
-    cluster: Name,
+    mut origin: Origin,
     addresses: Vec<HostPort>,
 ) -> Result<(Site, impl Future<Output = Result<String>> + use<>)> {
     ensure!((1..=MAX_VOTERS).contains(&addresses.len()), "ADDRESS: expected 1 to {MAX_VOTERS} controllers");
@@ -37,43 +39,36 @@ pub fn init(
         ensure!(is_new, "ADDRESS: {address} is given twice; expected one for each controller");
     }
     let (site, now) = (Site::prepare(config, addresses[0].clone())?, Clock::start().seconds());
-    let mut all =
-        Payload { cluster, node: None, files: [(CLUSTER_KEY.into(), asterism_pki::cluster_key()?)].into() };
-    let mut create = |file: &str, title: &str, first: Subject| {
-        let authority = Authority::create(title, Keys::Ecdsa, now, AUTHORITY_DAYS)?;
-        all.add(
-            file,
-            Issued {
-                certificate_pem: authority.certificate_pem().into(),
-                key_pem: authority.key_pem().into(),
-            },
-        );
-        all.add(&first.common_name(), authority.issue(&first, now, AUTHORITY_DAYS)?);
-        anyhow::Ok(authority)
-    };
-    let admin = Subject::Caller { name: "admin".parse()?, role: AccessRole::Admin };
-    let authority = create(files::AUTHORITY, "Asterism authority", admin)?;
-    create(files::OVSDB_AUTHORITY, "Asterism OVSDB authority", Subject::Ovsdb)?;
+    let Origin { authority, all, first_node, .. } = &mut origin;
+    let admin = Subject::Caller { name: FIRST_ADMIN.parse()?, role: AccessRole::Admin };
+    all.add(FIRST_ADMIN, authority.issue(&admin, now, authority.days_left(now))?);
     let mut nodes = Vec::new();
-    for (node, address) in (1..).zip(&addresses) {
-        let payload = all.for_node(&authority, NodeId(node), address, now)?;
+    for (node, address) in (*first_node..=u64::MAX).zip(&addresses) {
+        let payload = all.for_node(authority, NodeId(node), address, now)?;
         // The admin needs them to renew or revoke a node's certificate.
         all.files.extend(payload.files.clone());
         nodes.push((address.to_string(), payload));
     }
     let unfinished = format!("the cluster is not set up. {}. The cause", site.how_to_start_over());
     site.install(&nodes[0].1).context(unfinished.clone())?;
-    Ok((site, async move { create_cluster(&authority, &all, &nodes).await.context(unfinished) }))
+    Ok((site, async move { create_cluster(&origin, &nodes).await.context(unfinished) }))
 }
 
-async fn create_cluster(authority: &Authority, all: &Payload, nodes: &[(String, Payload)]) -> Result<String> {
+async fn create_cluster(origin: &Origin, nodes: &[(String, Payload)]) -> Result<String> {
+    let Origin { id, authority, all, first_node, backup, advice } = origin;
     let endpoints: Vec<String> = nodes.iter().map(|(address, _)| address.clone()).collect();
-    let mut client = client(all, "admin", &endpoints[0])?;
-    let (cluster_id, members) = (ClusterId(rand::random()).to_string(), [(1, endpoints[0].clone())].into());
+    let mut client = client(all, FIRST_ADMIN, &endpoints[0])?;
+    let (cluster_id, members) = (id.to_string(), [(*first_node, endpoints[0].clone())].into());
     client.call(v1::InitClusterRequest { cluster_id, name: String::new(), members }).await?;
-    let mut text =
-        format!("Controller 1 of cluster {} runs. Each token is secret, and works once.\n", all.cluster);
-    for (node, (address, payload)) in (1..).zip(nodes).skip(1) {
+    if let Some(backup) = backup {
+        client.call(backup.clone()).await?;
+    }
+    let mut text = format!(
+        "Controller {first_node} of cluster {} runs. Each token is secret, and works once.\n\
+        To keep one out of the shell's history, leave it out: the command then asks for it.\n",
+        all.cluster
+    );
+    for (node, (address, payload)) in (*first_node..=u64::MAX).zip(nodes).skip(1) {
         let change = Change::Add(v1::AddMember { node, address: address.clone(), as_learner: false });
         client.call(v1::ChangeMembersRequest { change: Some(change), force: false }).await?;
         let invitee = Invitee::Node { address: address.clone() };
@@ -82,24 +77,24 @@ async fn create_cluster(authority: &Authority, all: &Payload, nodes: &[(String, 
     }
     let invitee = Invitee::Admin { cluster: all.cluster.to_string() };
     let command = join::issue(&mut client, authority, endpoints, invitee, all).await?;
-    Ok(text
-        + &format!(
-            "\nOn your own machine, within a day. Nothing else gives access to the cluster:\n  {command}\n"
-        ))
+    Ok(format!("{text}\nOn your own machine, within a day:\n  {command}\n\n{advice}"))
 }
 
 /// Sets up a further controller.
-pub fn join(config: &Path, token: &str) -> Result<(Site, impl Future<Output = Result<String>> + use<>)> {
+pub fn join(
+    config: &Path,
+    token: Option<&str>,
+) -> Result<(Site, impl Future<Output = Result<String>> + use<>)> {
     let token = join::read_token(token).map_err(anyhow::Error::msg)?;
     let Invitee::Node { address } = token.invitee.clone() else {
-        bail!("this token is for an admin; use it with `asterctl context join`, on your own machine");
+        bail!("this token is for a person; use it with `asterctl context join`, on your own machine");
     };
     let site = Site::prepare(config, address.parse()?)?;
     let payload = join::redeem(&token, TIMEOUT)?;
     site.install(&payload)?;
     Ok((site, async move {
         timeout(TIMEOUT, become_member(&payload, &address)).await.with_context(|| format!(
-            "the controller runs, but is no member yet; check that the others reach {address}, and see `asterctl member list`"
+            "the controller runs, but is no member yet; check its clock, and that the others reach {address}, and see `asterctl member list`"
         ))?
     }))
 }

@@ -14,7 +14,7 @@ use asterism_client::{
     view::member::{DATA_DIR, node_settings},
 };
 use asterism_file::{Existing, Readers};
-use asterism_model::HostPort;
+use asterism_model::{HostPort, Machine};
 use nix::unistd::{User, geteuid};
 
 /// The configuration that the packaged unit reads.
@@ -23,6 +23,8 @@ pub const PACKAGED_CONFIG: &str = "/etc/asterism/asterismd.toml";
 pub struct Site {
     pub config: PathBuf,
     address: HostPort,
+    /// The IP address behind `address`.
+    resolved: Machine,
     /// As the configuration names it.
     data_dir: &'static str,
     /// The user of the packaged unit, if that unit is to run the controller.
@@ -40,11 +42,13 @@ impl Site {
         let has_systemd = Path::new("/run/systemd/system").exists();
         let service = User::from_name("asterism")?.filter(|_| is_packaged && has_systemd);
         let data_dir = if is_packaged { DATA_DIR } else { "data" };
-        let site = Self { config: absolute(config)?, address, data_dir, service };
+        let mut site =
+            Self { config: absolute(config)?, resolved: address.host().clone(), address, data_dir, service };
         let is_new = !config.exists() && !site.beside(data_dir).join("log").exists();
         ensure!(is_new, "this machine already has a controller. {}", site.how_to_start_over());
-        TcpListener::bind(site.address.as_str())
+        let bound = TcpListener::bind(site.address.as_str())
             .with_context(|| format!("expected {} to be a free address of this machine", site.address))?;
+        site.resolved = Machine::Ip(bound.local_addr()?.ip());
         Payload::prepare(&site.beside("certificates"))?;
         Ok(site)
     }
@@ -68,7 +72,14 @@ impl Site {
         let authority = if payload.files.contains_key("ovsdb-ca.pem") { "ovsdb-ca" } else { "ca" };
         let text = format!(
             "# /usr/share/doc/asterismd/examples/node1.toml explains all keys.\n{}",
-            node_settings(node.0, &self.address, payload.cluster.as_str(), self.data_dir, authority)
+            node_settings(
+                node.0,
+                &self.address,
+                &self.resolved,
+                payload.cluster.as_str(),
+                self.data_dir,
+                authority
+            )
         );
         let files = payload.unpack(&self.beside("certificates"))?;
         asterism_file::write(&self.config, text.as_bytes(), Readers::Owner, Existing::Refuse)

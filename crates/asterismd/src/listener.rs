@@ -59,6 +59,8 @@ pub struct ConnectionLimits {
 pub struct Admission {
     pub credentials: watch::Receiver<CredentialState>,
     pub revoked: Revoked,
+    /// Gets the certificate of each new connection.
+    pub seen: mpsc::Sender<Certificate>,
     pub consensus: Consensus,
 }
 
@@ -126,9 +128,7 @@ async fn shake(
     }
     match timeout(HANDSHAKE, admission.admit(stream)).await {
         // A server that has stopped takes none any more.
-        Ok(Ok(Some(stream))) => {
-            drop(ready.send(Ok(Connection::new(stream, admission.revoked, permit))).await)
-        }
+        Ok(Ok(Some(stream))) => drop(ready.send(Ok(Connection::new(stream, admission, permit))).await),
         Ok(Ok(None)) => debug!(%from, "join request answered"),
         Ok(Err(error)) if is_out_of_date(&error) && permit.ledger.should_log() => {
             warn!(%from, error = chain(&error), "a client's certificate is not valid at this machine's time: check \
@@ -214,11 +214,15 @@ pub struct Connection {
 }
 
 impl Connection {
-    fn new(stream: TlsStream<TcpStream>, revoked: Revoked, permit: Permit) -> Self {
+    fn new(stream: TlsStream<TcpStream>, admission: Admission, permit: Permit) -> Self {
         // The gate refuses a certificate that can't be read.
         let own =
             stream.get_ref().1.peer_certificates().and_then(|it| Certificate::from_der(it.first()?).ok());
-        let closing = revoked.closing(own.map(|own| own.key_id()).unwrap_or_default());
+        let closing = admission.revoked.closing(own.as_ref().map(Certificate::key_id).unwrap_or_default());
+        if let Some(own) = own {
+            // If the queue is full, a later connection reports it.
+            let _ = admission.seen.try_send(own);
+        }
         Self { stream, revoked: maybe_done(Box::pin(closing) as _), _permit: permit }
     }
 

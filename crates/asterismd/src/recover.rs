@@ -136,7 +136,7 @@ fn done(node: NodeId, state: &NetworkState) -> String {
     format!(
         "
 Done: controller {node} is the only member of the cluster, and its next epoch is {epoch}. Its former data is in set-aside/. Start asterismd; then add nodes with empty data directories and new ids (already used: {used}):
-  asterctl member add ID=HOST:PORT
+  asterctl member add ID=HOST:PORT --token
 ",
         epoch = state.epoch() + 1,
         used = retired.join(", "),

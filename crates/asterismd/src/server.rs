@@ -6,13 +6,13 @@ use std::{future::Future, time::Duration};
 use anyhow::Context as _;
 use asterism_api::v1;
 use asterism_raft::{Replica, WINDOW_BYTES};
-use tokio::sync::watch;
+use tokio::{sync::watch, task::JoinSet};
 use tonic::transport::Server;
 use tracing::error;
 
 use crate::{
     Config,
-    access::{Denied, Gate, Revoked, SeenCallers, WriteRate},
+    access::{Denied, Gate, Revoked, SeenCallers, WriteRate, known},
     admin::{AdminService, Handles},
     agreement::{self, Compared},
     clock::Clock,
@@ -27,9 +27,10 @@ use crate::{
     peers::PeerClients,
     ports::Listeners,
     reach::{Checker, Scout},
-    status::{Digests, LocalStatus, Statuses},
+    status::{Digests, LocalStatus, Statuses, isolation::Isolation},
     traces::Traces,
     vitals::Vitals,
+    webhooks::Courier,
 };
 
 /// A connection that is silent for twice this is closed: half-open ones must not pile up.
@@ -76,7 +77,9 @@ pub async fn serve(
     let denied = Denied::start(consensus.clone(), clients.clone());
     let callers = SeenCallers::default();
     let (revoked, following) = Revoked::follow(replica.clone());
+    let (seen, reporting) = known::reporter(consensus.clone(), clients.clone());
     let admission = Admission {
+        seen,
         credentials: credentials.clone(),
         revoked: revoked.clone(),
         consensus: consensus.clone(),
@@ -99,6 +102,7 @@ pub async fn serve(
     };
     let digests = Digests::default();
     let (found, reach) = watch::channel(v1::Reach::default());
+    let (isolated, isolation) = watch::channel(Isolation::default());
     let local = LocalStatus {
         replica: replica.clone(),
         clock,
@@ -108,6 +112,7 @@ pub async fn serve(
         callers,
         reach,
         digests: digests.clone(),
+        isolation: isolation.clone(),
     };
     let statuses = Statuses::new(config.node, local, clients.clone());
     let agreement =
@@ -120,6 +125,15 @@ pub async fn serve(
         view: view.clone(),
         found,
     };
+    let courier = Courier {
+        consensus: consensus.clone(),
+        credentials: credentials.clone(),
+        view: view.clone(),
+        isolation,
+    };
+    let mut alarms = JoinSet::new();
+    alarms.spawn(Isolation::follow(consensus.clone(), isolated));
+    alarms.spawn(courier.clone().run());
     let handles = Handles {
         consensus,
         statuses,
@@ -129,9 +143,11 @@ pub async fn serve(
         metrics: metrics.clone(),
         traces,
         checker,
+        courier,
         stopped: stopped.clone(),
     };
-    let (admin, timer) = AdminService::new(config, handles);
+    let (admin, timer, recorder) = AdminService::new(config, handles);
+    alarms.spawn(recorder.run());
     // Only metrics and traces depend on it, so the replica continues after its panic.
     let measuring = tokio::spawn(timer.run(stopped.clone()));
     let measuring =
@@ -182,7 +198,16 @@ pub async fn serve(
         tokio::select! {
             _ = async { tokio::join!(serving, measuring, scraping) } => {}
             () = following => {}
+            () = reporting => {}
         }
     };
     Ok(Serving { server, agreement, scout })
+}
+
+/// Never ends. No network depends on these tasks, so the replica continues without them.
+async fn log_panics(alarms: &mut JoinSet<()>) {
+    while let Some(Err(failed)) = alarms.join_next().await {
+        error!(%failed, "alarms are no longer recorded or posted");
+    }
+    std::future::pending().await
 }

@@ -91,7 +91,7 @@ async fn send_to_leader(
 /// # Errors
 /// As any proposal.
 pub async fn report(consensus: &Consensus, caller: Caller, method: String) -> Result<(), ApiError> {
-    let operation = Operation::RecordDenied { method };
+    let operation = Operation::RecordDenied { method, subject: String::new(), details: String::new() };
     consensus
         .replica
         .propose_for(caller, operation, None, consensus.clock.wall(), DEADLINE)

@@ -8,6 +8,7 @@
 pub mod caller;
 mod denied;
 pub mod join;
+pub mod known;
 mod rate;
 mod revoked;
 mod seen;
@@ -129,7 +130,7 @@ impl Inner {
         }
         if self.clock.seconds() > seen.ends {
             return Err(not_permitted(
-                "the client certificate has expired; renew it with `asterctl pki renew`",
+                "the client certificate has expired; renew it with `asterctl pki renew NAME --token`",
             ));
         }
         Ok(())

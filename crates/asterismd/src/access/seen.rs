@@ -10,7 +10,7 @@ use asterism_pki::{Certificate, Holder};
 use tonic::transport::CertificateDer;
 
 /// The maximum length of a caller's name, in characters. Each audit entry stores the name.
-const NAME: usize = 64;
+pub(super) const NAME: usize = 64;
 
 /// A connection's certificates, as TLS has them.
 type Chain = Vec<CertificateDer<'static>>;

@@ -67,6 +67,7 @@ const CALLS: &[Row] = &[
     ("Await", Reads, Need::Role(Viewer), Leader),
     // The trail reveals who works on the cluster, and from where.
     ("ListAudit", Reads, Need::Role(Operator), LeaderUnlessStale),
+    ("ListCertificates", Reads, Need::Role(Operator), LeaderUnlessStale),
     ("Write", Changes, Need::Role(Operator), Leader),
     // Its handler requires an admin for a take-over.
     ("ApplyConfiguration", Changes, Need::Role(Operator), Leader),
@@ -86,12 +87,18 @@ const CALLS: &[Row] = &[
     ("RevokeCertificate", Changes, Need::Role(Admin), Leader),
     ("ExtendCertificates", Changes, Need::Role(Admin), NamedNode),
     ("IssueToken", Changes, Need::Role(Admin), Leader),
+    ("SetWebhook", Changes, Need::Role(Admin), Leader),
+    ("RemoveWebhook", Changes, Need::Role(Admin), Leader),
+    // The name of a server can be the secret.
+    ("ListWebhooks", Reads, Need::Role(Admin), Leader),
+    ("TestWebhook", Changes, Need::Role(Admin), NamedNode),
     // The whole state, with sealed passwords in it.
     ("SaveSnapshot", Reads, Need::Role(Admin), LeaderUnlessStale),
     ("RestoreSnapshot", Changes, Need::Role(Admin), Leader),
     ("AcceptDataLoss", Changes, Need::Role(Admin), Leader),
     // Replicas send it directly to the leader.
     ("ReportDenied", Changes, Need::Node, Receiver),
+    ("ReportCertificate", Changes, Need::Node, Receiver),
     ("CheckReach", Reads, Need::Node, Receiver),
 ];
 

@@ -1,19 +1,22 @@
-//! Revokes and extends certificates, and stores join tokens (ADR 43).
+//! Lists, revokes and extends certificates, and stores join tokens (ADR 43).
 
 use asterism_api::{ApiError, FieldError, v1};
 use asterism_client::join::MAX_PAYLOAD;
-use asterism_model::{Caller, NodeId, Operation, StoredToken, Timestamp, chain, hex};
-use asterism_pki::{Certificate, Holder, token};
+use asterism_model::{
+    Caller, CertificateHolder, FeatureLevel, KnownCertificate, NetworkState, NodeId, Operation, Refusal,
+    StoredToken, Timestamp, chain, hex,
+};
+use asterism_pki::{Certificate, token};
 use tracing::info;
 
 use super::propose::Proposer;
-use crate::{busy::run_blocking, consensus::Consensus, credentials::CredentialFiles, status::Statuses};
+use crate::{
+    access::known, busy::run_blocking, consensus::Consensus, credentials::CredentialFiles, status::Statuses,
+};
 
 const NODE_TOKEN_MS: u64 = 3_600_000;
 /// Longer, since nobody can replace the first admin's token.
-const ADMIN_TOKEN_MS: u64 = 24 * NODE_TOKEN_MS;
-/// The longest common name in RFC 5280.
-const MAX_NAME: usize = 64;
+const PERSON_TOKEN_MS: u64 = 24 * NODE_TOKEN_MS;
 
 pub struct Certificates {
     pub consensus: Consensus,
@@ -23,6 +26,49 @@ pub struct Certificates {
 }
 
 impl Certificates {
+    pub fn list(
+        &self,
+        state: &NetworkState,
+        mark: v1::ReadMark,
+    ) -> Result<v1::ListCertificatesResponse, ApiError> {
+        let (needed, level) = (FeatureLevel::KNOWN_CERTIFICATES, state.level());
+        if level < needed {
+            return Err(
+                Refusal::FeatureClosed { feature: "listing certificates".into(), needed, level }.into()
+            );
+        }
+        let (now, members) = (self.consensus.clock.wall(), self.consensus.status().members);
+        let is_member = |node| {
+            members.iter().any(|it| it.peer.node == node)
+                || [state.membership().invited(), state.membership().renewing()]
+                    .iter()
+                    .any(|it| it.contains_key(&node))
+        };
+        let mut valid = Vec::from_iter(state.certificates().values().filter(|it| it.ends >= now));
+        valid.sort_by_key(|it| (&it.name, it.starts));
+        let certificates = valid.into_iter().map(|it| v1::KnownCertificate {
+            name: it.name.clone(),
+            role: match it.holder {
+                CertificateHolder::Caller(role) => role.to_string(),
+                CertificateHolder::Node(node) if is_member(node) => "controller".into(),
+                CertificateHolder::Node(_) => "former controller".into(),
+            },
+            key_id: it.key_id.clone(),
+            starts_ms: it.starts.0,
+            ends_ms: it.ends.0,
+            is_revoked: state.revoked_keys().contains(&it.key_id),
+        });
+        Ok(v1::ListCertificatesResponse { mark: Some(mark), certificates: certificates.collect() })
+    }
+
+    pub async fn record(
+        &self,
+        request: v1::ReportCertificateRequest,
+    ) -> Result<v1::ReportCertificateResponse, ApiError> {
+        known::record(&self.consensus, parse(&request.certificate)?).await?;
+        Ok(v1::ReportCertificateResponse {})
+    }
+
     pub async fn revoke(
         &self,
         caller: Caller,
@@ -41,22 +87,24 @@ impl Certificates {
     }
 
     async fn revocation(&self, request: &v1::RevokeCertificateRequest) -> Result<Operation, ApiError> {
-        let invalid = |problem: String| ApiError::from(FieldError::new("certificate", problem));
-        let certificate = Certificate::from_pem("it", request.certificate.as_bytes());
-        let certificate = certificate.map_err(|error| invalid(chain(&error)))?;
-        let (name, key_id) =
-            (certificate.common_name().chars().take(MAX_NAME).collect(), certificate.key_id());
-        match certificate.holder() {
-            Holder::Node(node) if self.may_use(node, &key_id).await => Err(invalid(format!(
+        let KnownCertificate { name, key_id, holder, .. } = match (&*request.certificate, &*request.key_id) {
+            (pem, "") => parse(pem)?,
+            ("", key_id) => {
+                let known = self.consensus.read().await?.state.certificates().get(key_id).cloned();
+                known.ok_or_else(|| FieldError::new("key_id", "expected the key of a listed certificate"))?
+            }
+            _ => return Err(FieldError::new("key_id", "expected either this or `certificate`").into()),
+        };
+        if let CertificateHolder::Node(node) = holder
+            && self.may_use(node, &key_id).await
+        {
+            let problem = format!(
                 "controller {0} uses it, or does not answer; first give it a new one, or run `asterctl member remove {0}`",
                 node.0
-            ))),
-            Holder::Node(_) | Holder::Caller { .. } => Ok(Operation::RevokeCertificate { name, key_id }),
-            Holder::Ovsdb | Holder::Host { .. } | Holder::Authority | Holder::Other => Err(invalid(format!(
-                "hosts check `{name}`, and know no revocations, so change its CA; expected the certificate of a \
-                person, a program or a controller"
-            ))),
+            );
+            return Err(FieldError::new("certificate", problem).into());
         }
+        Ok(Operation::RevokeCertificate { name, key_id })
     }
 
     /// A member would still get the log and count for the quorum, so it has to leave first.
@@ -84,18 +132,34 @@ impl Certificates {
     pub async fn issue_token(
         &self,
         caller: Caller,
-        v1::IssueTokenRequest { id, node, parcel: payload }: v1::IssueTokenRequest,
+        v1::IssueTokenRequest { id, node, parcel: payload, certificate }: v1::IssueTokenRequest,
     ) -> Result<v1::IssueTokenResponse, ApiError> {
         let id = hex::decode(&id).filter(|id| id.len() == token::BYTES);
         let id = hex::encode(&id.ok_or_else(|| FieldError::new("id", "expected 64 hexadecimal digits"))?);
         if payload.len() > MAX_PAYLOAD {
             return Err(FieldError::new("parcel", format!("expected at most {MAX_PAYLOAD} bytes")).into());
         }
-        let lifetime = if node.is_some() { NODE_TOKEN_MS } else { ADMIN_TOKEN_MS };
+        let lifetime = if node.is_some() { NODE_TOKEN_MS } else { PERSON_TOKEN_MS };
         let expires = Timestamp(self.consensus.clock.wall().0 + lifetime);
-        let token = StoredToken { node: node.map(NodeId), expires, secret: payload, used_by: None };
+        if node.is_some() && !certificate.is_empty() {
+            return Err(FieldError::new("certificate", "expected either this or `node`").into());
+        }
+        let person = (!certificate.is_empty()).then(|| parse(&certificate)).transpose()?.map(Box::new);
+        let token = StoredToken { node: node.map(NodeId), expires, secret: payload, used_by: None, person };
         info!(node, by = %caller, "join token requested");
         self.proposer.commit(caller, Operation::IssueToken { id, token }).await?;
         Ok(v1::IssueTokenResponse {})
     }
+}
+
+fn parse(pem: &str) -> Result<KnownCertificate, FieldError> {
+    let invalid = |problem: String| FieldError::new("certificate", problem);
+    let certificate = Certificate::from_pem("it", pem.as_bytes()).map_err(|error| invalid(chain(&error)))?;
+    known::describe(&certificate).ok_or_else(|| {
+        invalid(format!(
+            "hosts check `{}`, and know no revocations, so change its CA; expected the certificate of a person, a \
+            program or a controller",
+            certificate.common_name()
+        ))
+    })
 }

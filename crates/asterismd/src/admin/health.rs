@@ -16,6 +16,7 @@ use crate::{
 };
 
 /// Answers questions about the replicas.
+#[derive(Clone)]
 pub struct Health {
     consensus: Consensus,
     statuses: Statuses,
@@ -78,6 +79,11 @@ impl Health {
             },
             feature_level: state.level().number(),
             secrets: Some(convert::secrets(&state)),
+            failing_webhooks: state
+                .webhooks()
+                .iter()
+                .filter_map(|(name, it)| Some((name.to_string(), it.error.clone()?)))
+                .collect(),
             clock_ms: state.clock().0,
             recent_leaders: live::count(state.events().iter().filter(is_recent_claim).count()),
         }
@@ -143,7 +149,7 @@ impl Health {
                 address: invitation.address.clone(),
                 as_learner: invitation.role == MemberRole::Learner,
                 replaces: invitation.replaces.map(|old| old.0),
-                waiting_for: awaited.unwrap_or_else(|why| format!("its process to start: {why}")),
+                waiting_for: awaited.unwrap_or_else(|why| format!("a connection from the cluster ({why})")),
             }
         });
         join_all(invited).await

@@ -2,10 +2,10 @@
 //!
 //! A forwarded request is never forwarded again.
 
-use std::{error::Error as _, time::Duration};
+use std::{collections::BTreeMap, error::Error as _, time::Duration};
 
 use asterism_api::{
-    ApiError, FORWARDED, FieldError,
+    ApiError, FORWARDED, FieldError, MEMBERS,
     client::{Channel, ServerStreaming, Unary},
     v1,
 };
@@ -74,7 +74,7 @@ impl Router {
     {
         match self.destination(&request, selector)? {
             Some(to) => self.forward(to, |client| R::send(client, forwarded(request))).await,
-            None => Ok(Response::new(local(request).await?)),
+            None => Ok(self.respond(local(request).await?)),
         }
     }
 
@@ -91,10 +91,25 @@ impl Router {
         F: Future<Output = Result<Streamed<R::Item>, ApiError>>,
     {
         let Some(to) = self.destination(&request, selector)? else {
-            return Ok(Response::new(local(request.into_inner()).await?));
+            return Ok(self.respond(local(request.into_inner()).await?));
         };
         let stream = self.forward(to, |client| R::send(client, forwarded(request))).await?;
         Ok(stream.map(|items| Box::pin(items) as Streamed<R::Item>))
+    }
+
+    /// Only the leader names the members, since a removed replica would name outdated ones for ever.
+    fn respond<T>(&self, answer: T) -> Response<T> {
+        let mut response = Response::new(answer);
+        if self.replica.watch_leadership().borrow().is_leader {
+            let state = self.replica.read_stale().state;
+            let invited = state.membership().invited().iter().map(|(node, it)| (*node, it.address.clone()));
+            let mut all = BTreeMap::from_iter(invited);
+            all.extend(self.replica.status().members.into_iter().map(|it| (it.peer.node, it.peer.address)));
+            if let Ok(addresses) = Vec::from_iter(all.into_values()).join(",").parse() {
+                response.metadata_mut().insert(MEMBERS, addresses);
+            }
+        }
+        response
     }
 
     /// `None` if this replica answers.
@@ -155,13 +170,16 @@ impl Router {
     where
         F: Future<Output = Answer<T>>,
     {
-        let answer = match to {
+        let (answer, unreachable) = match to {
             Destination::Leader(leader) => {
-                self.unless_replaced(&leader, send(self.peers.admin(&leader)?)).await
+                let answer = self.unless_replaced(&leader, send(self.peers.admin(&leader)?)).await;
+                (answer, ApiError::NotLeader { leader: None })
             }
-            Destination::Replica(peer) => send(self.peers.admin(&peer)?).await,
+            Destination::Replica(peer) => {
+                (send(self.peers.admin(&peer)?).await, ApiError::NoAnswer { node: peer.node })
+            }
         };
-        answer.map_err(translate_error)
+        answer.map_err(|status| translate_error(status, unreachable))
     }
 
     /// Fails with [`ApiError::LeaderReplaced`] as soon as another replica leads, so that the client does not
@@ -202,14 +220,14 @@ pub(super) fn forwarded<T>(request: Request<T>) -> Request<T> {
 /// Translates the error of a forwarded request. If the leader can't be connected, nothing was forwarded, and
 /// the client should not conclude that this replica is unreachable. If the leader denies permission, it means
 /// this replica, which was removed and still runs: the client itself had permission here and can ask others.
-fn translate_error(status: Status) -> Status {
+fn translate_error(status: Status, unreachable: ApiError) -> Status {
     if status.code() == Code::PermissionDenied {
         return ApiError::ForwardingDenied(status.message().to_owned()).into();
     }
     let mut cause = status.source();
     while let Some(error) = cause {
         if error.is::<ConnectError>() {
-            return ApiError::NotLeader { leader: None }.into();
+            return unreachable.into();
         }
         cause = error.source();
     }
@@ -231,7 +249,8 @@ mod tests {
     #[test]
     fn a_replica_that_was_removed_sends_callers_to_others() {
         let refusal = ApiError::NotPermitted("controller c2 is no member of the cluster".into());
-        let failure = Failure::from_status(&translate_error(refusal.into()));
+        let failure =
+            Failure::from_status(&translate_error(refusal.into(), ApiError::NotLeader { leader: None }));
         assert_eq!(failure.class, Class::Unavailable);
         assert!(failure.message.contains("controller c2 is no member"), "{failure}");
     }

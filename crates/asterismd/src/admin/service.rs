@@ -5,7 +5,7 @@ use asterism_model::Caller;
 use asterism_raft::View;
 use tonic::{Request, Streaming};
 
-use super::{AdminService, Answer, Streamed, router::Selector, snapshot};
+use super::{AdminService, Answer, Streamed, router::Selector, snapshot, webhooks::Webhooks};
 use crate::{
     access::{self, caller},
     busy::run_blocking,
@@ -30,6 +30,11 @@ macro_rules! methods {
             async fn restore_snapshot(&self, request: Request<Pieces>) -> Answer<v1::Receipt> {
                 let request = snapshot::receive(request).await?;
                 self.change(request, |caller, file| self.snapshots.restore(caller, file)).await
+            }
+
+            async fn test_webhook(&self, request: Request<v1::TestWebhookRequest>) -> Answer<v1::WebhookTest> {
+                let selector = Selector { node: request.get_ref().node, ..Selector::default() };
+                self.router.unary(request, selector, |it| self.webhooks.test(it.into_inner())).await
             }
 
             type WatchEventsStream = Streamed<v1::Event>;
@@ -67,7 +72,7 @@ methods! {
         add_xapi_pool(AddXapiPoolRequest) =>
             |caller, it| admin.pools.write(caller, it.request_id, admin.pools.addition(it));
         change_xapi_access(ChangeXapiAccessRequest) =>
-            |caller, it| admin.pools.write(caller, it.request_id, admin.pools.access_change(it));
+            |caller, it| admin.pools.write(caller.clone(), it.request_id, admin.pools.access_change(caller, it));
         adopt(AdoptRequest) => |caller, it| admin.pools.adoption(caller, it);
         init_cluster(InitClusterRequest) => async |caller, it| admin.bootstrap.init(&caller, it).await;
         change_members(ChangeMembersRequest) =>
@@ -76,6 +81,10 @@ methods! {
         rotate_secrets(RotateSecretsRequest) => |caller, _| admin.key_rotation.rotate(caller);
         revoke_certificate(RevokeCertificateRequest) => |caller, it| admin.certificates.revoke(caller, it);
         issue_token(IssueTokenRequest) => |caller, it| admin.certificates.issue_token(caller, it);
+        set_webhook(SetWebhookRequest) =>
+            async |caller, it| admin.webhooks.commit(caller, admin.webhooks.setting(it)?).await;
+        remove_webhook(RemoveWebhookRequest) =>
+            async |caller, it| admin.webhooks.commit(caller, Webhooks::removal(&it)?).await;
         accept_data_loss(AcceptDataLossRequest) => |caller, _| admin.losses.accept_loss(caller);
     }
     call {
@@ -86,6 +95,7 @@ methods! {
             |it| async move { Ok(admin.health.cluster_status(it.local).await) };
         probe(ProbeRequest) => |_| admin.health.probe_log();
         check_reach(CheckReachRequest) => |it| admin.checker.answer(it);
+        report_certificate(ReportCertificateRequest) => |it| admin.certificates.record(it);
         report_denied(ReportDeniedRequest) => |it| async {
             let (caller, method) = convert::denied_from_proto(it)?;
             access::report_denied(&admin.consensus, caller, method).await?;
@@ -100,12 +110,15 @@ methods! {
     read_at_leader {
         list_vms(ListVmsRequest) => |view, it| admin.reader.vms(view, it);
         list_vm_events(ListVmEventsRequest) => |_, it| admin.reader.vm_events(it);
+        list_webhooks(ListWebhooksRequest) => |view, _| Ok(admin.webhooks.list(view, admin.reader.mark(view)));
         verify(VerifyRequest) => |view, it| admin.reader.verification(view, it);
     }
     read {
         get_settings(GetSettingsRequest.consistency) => |view, _| Ok(admin.reader.settings(view));
         get_plan(GetPlanRequest.consistency) => |view, _| Ok(admin.reader.plan(view));
         list_audit(ListAuditRequest.consistency) => |view, it| Ok(admin.reader.audit_trail(view, it));
+        list_certificates(ListCertificatesRequest.consistency) =>
+            |view, _| admin.certificates.list(&view.state, admin.reader.mark(view));
         list_pools(ListPoolsRequest.consistency) => |view, it| admin.reader.pools(view, it);
         list_hosts(ListHostsRequest.consistency) => |view, it| admin.reader.hosts(view, it);
         list_networks(ListNetworksRequest.consistency) => |view, it| admin.reader.networks(view, it);

@@ -45,7 +45,7 @@ impl Snapshots {
             taken_at = head.taken_at.0,
             index = head.index,
             digest = head.digest,
-            "snapshot restored"
+            "restore of a snapshot requested"
         );
         let operation = self.restoration(backup);
         let proposed = self.proposer.propose_within(DEADLINE * 2, caller, operation, None).await?;

@@ -53,7 +53,7 @@ pub(super) fn require_accepted(tls: &TlsTexts, own: &Certificate, now: i64) -> R
         }
         Error::InvalidCertificate(
             CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. },
-        ) => format!("it is not valid before {}; check this machine's clock", day(own.starts())),
+        ) => format!("it is not valid before {}; check this machine's clock, and that of its issuer", day(own.starts())),
         Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
             "the CA that signed it is not in tls.ca; expected it there, and intermediate certificates in tls.cert".to_owned()
         }

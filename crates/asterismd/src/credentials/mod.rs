@@ -258,7 +258,7 @@ impl Reloader {
             return Ok(());
         }
         if let Some(problem) = validity::unusable(&credentials.certificates, self.clock.seconds()) {
-            bail!("{problem}; if that should not be, correct this machine's clock");
+            bail!("{problem}; if that should not be, check this machine's clock, and that of the issuer");
         }
         let TlsTexts { ca, certificate, key } = &credentials.texts.tls;
         self.peers.update_credentials(ca, certificate, key)?;

@@ -117,7 +117,12 @@ async fn a_node_may_call_replicas_and_forward_but_not_act_as_a_user() {
     cluster.issue("victor", AccessRole::Viewer);
     let pair = cluster.pair("victor");
     assert!(is_denied(&ask(at, &ca, Some(&pair), WRITE, forward_as(named("root", AccessRole::Admin))).await));
-    for path in [RAFT, "/asterism.admin.v1.Admin/ReportDenied", "/asterism.admin.v1.Admin/CheckReach"] {
+    for path in [
+        RAFT,
+        "/asterism.admin.v1.Admin/ReportCertificate",
+        "/asterism.admin.v1.Admin/ReportDenied",
+        "/asterism.admin.v1.Admin/CheckReach",
+    ] {
         let admin = ask(at, &ca, Some(&cluster.pair("admin")), path, |_| {}).await;
         assert!(is_denied(&admin), "{path}: {admin:?}");
     }

@@ -1,10 +1,10 @@
 //! Which replica answers a call that a follower receives.
 
 use asterism_api::{FORWARDED, Failure, Reason, v1};
-use asterism_rig::Cluster;
+use asterism_rig::{Cluster, until};
 
 use super::{
-    calls::{LIST, ask},
+    calls::{LIST, ask, require},
     leader_and_follower,
 };
 
@@ -37,4 +37,14 @@ async fn a_follower_forwards_calls_as_the_access_table_says() {
 
     let transfer = v1::TransferLeadershipRequest { to: Some(node(follower)) };
     assert_eq!(client.call(transfer).await.unwrap().leader, node(follower));
+
+    let node = node(leader);
+    cluster.kill(node);
+    let channel = cluster.security("admin").endpoint(&follower.to_string()).unwrap().connect_lazy();
+    until("the silent controller is named", async || {
+        let answer = v1::AdminClient::new(channel.clone()).get_metrics(v1::GetMetricsRequest { node }).await;
+        let status = answer.unwrap_err();
+        require(status.message() == format!("controller {node} does not answer"), status)
+    })
+    .await;
 }

@@ -75,7 +75,8 @@ pub fn open(dir: &Path, subject: &Subject) -> Result<Authority> {
         let PkiError::Io { .. } = error else { return problem(error) };
         let cause = asterism_model::chain(&error);
         Problem::Certificate(format!(
-            "{cause}; run this where the CA's key is, or name its directory with --dir"
+            "{cause}; run this where the CA's key is, or name its directory with --dir; see also CERTIFICATES: \
+            The CA's key is lost"
         ))
         .into()
     })

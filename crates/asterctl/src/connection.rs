@@ -17,7 +17,7 @@ use crate::{
     exit::{Problem, usage},
     health::OwnCertificate,
     output,
-    saved_contexts::{SavedContext, SavedContexts},
+    saved_contexts::{FollowedContext, SavedContext, SavedContexts},
     view::time,
 };
 
@@ -47,6 +47,10 @@ pub struct ConnectionArgs {
     /// Time limit for reaching any controller
     #[arg(long, global = true, value_name = "DURATION", default_value = "10s", value_parser = crate::args::duration)]
     pub timeout: Duration,
+
+    /// The context that has supplied the endpoints and the CA.
+    #[arg(skip)]
+    followed: Option<FollowedContext>,
 }
 
 impl ConnectionArgs {
@@ -63,7 +67,7 @@ impl ConnectionArgs {
     }
 
     /// Takes the missing options from the selected context.
-    pub fn with_context(self) -> Result<Self> {
+    pub fn with_context(mut self) -> Result<Self> {
         let has_endpoints = !self.endpoints().is_empty();
         if self.context.is_none() && has_endpoints && self.files().is_ok() {
             return Ok(self);
@@ -74,11 +78,14 @@ impl ConnectionArgs {
         if self.context.is_some() && has_endpoints && self.endpoints() != context.endpoints {
             output::notice(&format!("warning: --endpoints or ASTERISM_ENDPOINTS overrides context {name}"));
         }
+        if !has_endpoints && self.ca.is_none() {
+            self.followed = Some(FollowedContext { name: name.clone(), ca: context.ca.clone() });
+        }
         Ok(self.or(Some(context)))
     }
 
     pub fn or(self, context: Option<&SavedContext>) -> Self {
-        let Some(SavedContext { endpoints, ca, cert, key }) = context.cloned() else { return self };
+        let Some(SavedContext { endpoints, ca, cert, key, .. }) = context.cloned() else { return self };
         Self {
             endpoints: if self.endpoints().is_empty() { endpoints } else { self.endpoints },
             ca: self.ca.or(Some(ca)),
@@ -92,7 +99,7 @@ impl ConnectionArgs {
     pub fn to_saved(&self) -> Result<SavedContext> {
         self.client()?;
         let [ca, cert, key] = self.files()?.map(absolute);
-        Ok(SavedContext { endpoints: self.endpoints(), ca: ca?, cert: cert?, key: key? })
+        Ok(SavedContext { endpoints: self.endpoints(), ca: ca?, cert: cert?, key: key?, members: Vec::new() })
     }
 
     /// A list that a script put together may end with a comma.
@@ -139,7 +146,7 @@ impl ConnectionArgs {
     pub fn client(&self) -> Result<Client> {
         if self.endpoints().is_empty() {
             return Err(usage(
-                "no endpoints; use --endpoints HOST:PORT,... or set ASTERISM_ENDPOINTS; `asterctl context save` keeps them",
+                "no endpoints; run `asterctl context join` with a token, or use --endpoints HOST:PORT,... or set ASTERISM_ENDPOINTS; `asterctl context save` keeps them",
             ));
         }
         let security = self.security()?;
@@ -148,6 +155,10 @@ impl ConnectionArgs {
             security,
             timeout: self.timeout,
             attempt_timeout: ATTEMPT_TIMEOUT,
+        });
+        let client = client.map(|client| match self.followed.clone() {
+            Some(context) => client.follow_members(context),
+            None => client,
         });
         client.map_err(|failure| match failure.class {
             // No request was sent yet, so the arguments are at fault.
@@ -196,13 +207,13 @@ fn require_valid(path: &Path, certificate: &Certificate, now: i64) -> Result<()>
     let text = if certificate.ends() < now {
         format!(
             "--cert: {file}, the certificate of `{name}`, expired on {}: run `asterctl pki renew {name}` where the \
-            CA's key is",
+            CA's key is; with `--token` if that is another machine",
             date(certificate.ends())
         )
     } else {
         format!(
             "--cert: {file}, the certificate of `{name}`, is not valid before {}, but this machine's time \
-             is {}: correct the clock",
+             is {}: this clock is behind, or the issuer's was ahead",
             date(certificate.starts()),
             date(now)
         )

@@ -3,8 +3,9 @@
 use std::{collections::BTreeMap, env, fs, io::ErrorKind, path::PathBuf};
 
 use anyhow::{Context as _, Result};
+use asterism_api::client::MemberStore;
 use asterism_file::{Existing, Readers};
-use asterism_model::Name;
+use asterism_model::{HostPort, Name, text};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -24,6 +25,53 @@ pub struct SavedContext {
     pub ca: PathBuf,
     pub cert: PathBuf,
     pub key: PathBuf,
+    /// The cluster's members when it was last asked.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub members: Vec<String>,
+}
+
+impl SavedContext {
+    /// Adds new members to the endpoints, and drops former ones. Endpoints that never were a member's address
+    /// stay: they may be the only way through a tunnel or NAT.
+    pub fn follow(&mut self, members: &[String]) {
+        let has = |list: &[String], address: &str| list.iter().any(|it| HostPort::are_same(it, address));
+        self.endpoints.retain(|it| has(members, it) || !has(&self.members, it));
+        for member in members {
+            if !has(&self.endpoints, member) {
+                self.endpoints.push(member.clone());
+            }
+        }
+        self.members = members.to_vec();
+    }
+}
+
+/// A context that a client keeps up to date.
+#[derive(Debug, Clone)]
+pub struct FollowedContext {
+    pub name: Name,
+    /// Tells whether the name has been given to another cluster meanwhile.
+    pub ca: PathBuf,
+}
+
+impl MemberStore for FollowedContext {
+    /// The command works without this, so it neither waits for the file nor fails for a read-only one.
+    fn store(&self, members: &[String]) {
+        let Some(lock) = lock_file() else { return };
+        if !matches!(lock.try_lock(), Err(fs::TryLockError::WouldBlock))
+            && let Ok(mut saved) = SavedContexts::read()
+            && let Some(context) = saved.contexts.get_mut(&self.name)
+            && context.ca == self.ca
+            && context.members != members
+        {
+            context.follow(members);
+            let _ = saved.write();
+        }
+    }
+}
+
+/// Whoever changes the contexts locks this, if the file system has locks.
+pub fn lock_file() -> Option<fs::File> {
+    fs::File::open(directory().ok()?).ok()
 }
 
 const FILE: &str = "contexts.json";
@@ -34,7 +82,9 @@ impl SavedContexts {
             return Ok(Self::default());
         };
         let parsed = match fs::read(&path) {
-            Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| error.to_string()),
+            Ok(bytes) => text::decode(&bytes)
+                .map_err(|error| error.to_string())
+                .and_then(|text| serde_json::from_str(&text).map_err(|error| error.to_string())),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(Self::default()),
             Err(error) => Err(error.to_string()),
         };

@@ -20,6 +20,7 @@ async fn each_replica_refuses_a_revoked_certificate_and_ends_its_streams() {
         let request = v1::WatchEventsRequest {
             consistency: v1::Consistency::Stale.into(),
             after: u64::MAX,
+            after_at_ms: 0,
             follow: true,
         };
         streams.push(client.follow(request).await.unwrap());
@@ -31,7 +32,7 @@ async fn each_replica_refuses_a_revoked_certificate_and_ends_its_streams() {
         (3, "node2", "controller 2 uses it"),
         (3, "ovsdb", "change its CA"),
         (2, "$DIR/other/bob.pem", "not from this cluster's CA"),
-        (7, "nobody", "No such file"),
+        (7, "nobody", "asterctl pki list"),
         (10, "bob --dry-run", "would be revoked"),
         (0, "bob", "replaced/bob."),
     ] {

@@ -34,7 +34,14 @@ test!(a_context_supplies_what_flags_and_variables_leave_open, |setup| {
     let listed: serde_json::Value = exits(0, "context list -o json").parse().unwrap();
     assert!(listed["items"][0]["name"] == "prod" && listed["items"][0]["is_current"] == true, "{listed}");
 
-    std::fs::write(setup.path("config/asterism/contexts.json"), "{").unwrap();
+    // The relay is no member, and stays.
+    let expected = [endpoint.clone(), setup.cluster.addresses[&1].to_string()];
+    assert_eq!(listed["items"][0]["endpoints"], serde_json::json!(expected));
+
+    let file = setup.path("config/asterism/contexts.json");
+    std::fs::write(&file, format!("\u{feff}{}", std::fs::read_to_string(&file).unwrap())).unwrap();
+    exits(0, "pool ls");
+    std::fs::write(file, "{").unwrap();
     assert!(exits(2, "pool ls").contains("contexts.json"));
     run(&setup.path(""), 0, &format!("pool ls --endpoints {endpoint} {files}"));
 });

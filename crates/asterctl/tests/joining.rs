@@ -12,6 +12,7 @@ use std::{
 use asterism_client::join;
 use asterism_pki::token::Token;
 use asterism_rig::{pool, ports, until, until_true};
+use asterism_xapi_sim::Simulator;
 use tempfile::TempDir;
 
 /// Each machine is a directory. The processes end when this is dropped.
@@ -25,7 +26,7 @@ struct Machines {
 impl Machines {
     /// Starts `c1`, and returns the tokens for `c2`, `c3` and the admin.
     async fn init(has_fake_clock: bool) -> (Self, [String; 3]) {
-        let (dir, addresses) = (tempfile::tempdir().unwrap(), addresses(5));
+        let (dir, addresses) = (tempfile::tempdir().unwrap(), addresses(7));
         let mut all = Self { dir, addresses, processes: BTreeMap::new(), has_fake_clock };
         all.ok("echo +0 >clock");
         let output =
@@ -93,6 +94,53 @@ impl Machines {
         self.ok(&format!("echo {admin} | asterctl context join -"));
     }
 
+    /// Starts a new controller in the place of another, which keeps running.
+    async fn replace(&mut self, old: usize, new: usize) {
+        self.ok(&format!("asterctl member replace {old} {new}={} --token >token", self.addresses[new - 1]));
+        self.daemon(&format!("c{new}"), "join <token", "has joined").await;
+    }
+
+    /// Gives a host the files of `host prepare`, and starts its OVSDB. Returns its address.
+    fn start_host(&mut self) -> String {
+        self.ok("asterctl host prepare p1/a --address 127.0.0.1 | sed '$c cp * ~' | sh");
+        self.ok("test -e conf.db || ovsdb-tool create conf.db");
+        self.restart_host();
+        self.ok("ovs-vsctl --retry --no-wait init -- set Open_vSwitch . cur_cfg=1000000");
+        self.addresses[6].clone()
+    }
+
+    fn restart_host(&mut self) {
+        let (ip, port) = self.addresses[6].split_once(':').unwrap();
+        let line = format!(
+            "ovsdb-server conf.db --remote=punix:db.sock --remote=pssl:{port}:{ip} -p host.key -c host.pem -C controllers.pem"
+        );
+        self.spawn("host", &line);
+    }
+
+    /// Adds a plain host and an XCP-ng pool. Returns the host's address.
+    fn add_pools(&mut self, pool: &Simulator) -> String {
+        let address = self.start_host();
+        self.ok(&format!(
+            "asterctl pool add p1
+            asterctl host add p1/a --ovsdb ssl:{address} --transport storage=10.20.1.1
+            asterctl pool add xcp --xapi {} --trust-on-first-use",
+            pool.url("h1")
+        ));
+        address
+    }
+
+    /// Creates a network, and waits until the pool has it, and the host has this many bridges.
+    async fn program(&self, number: usize) {
+        self.ok(&format!(
+            "asterctl --timeout 60s network create n{number} --pool p1 --pool xcp:xenbr1 --wait committed"
+        ));
+        self.eventually(&format!("test $(ovs-vsctl list-br | wc -l) = {number}")).await;
+        self.eventually(&format!(
+            "asterctl -o json network show n{number} | jq -e '.. | .xapi_uuid? // empty'"
+        ))
+        .await;
+    }
+
     /// The `join` command for a fourth controller.
     fn invite(&self, verb: &str) -> String {
         self.ok(&format!("asterctl member {verb} 4={} --token 2>&- | cut -d' ' -f2-", self.addresses[3]))
@@ -125,7 +173,7 @@ async fn tokens_form_a_cluster_work_once_and_leave_no_secret_on_a_node() {
     let (mut all, tokens) = Machines::init(false).await;
     let [second, _, admin] = &tokens;
     all.exits(1, &format!("asterismd --config c1/node.toml join {second}"), "already has a controller");
-    all.exits(1, &format!("asterismd --config c2/node.toml join {admin}"), "is for an admin");
+    all.exits(1, &format!("asterismd --config c2/node.toml join {admin}"), "is for a person");
     all.exits(
         1,
         &format!("asterismd --config c2/node.toml join {}", &second[..100]),
@@ -139,6 +187,10 @@ async fn tokens_form_a_cluster_work_once_and_leave_no_secret_on_a_node() {
 
     all.join_all(&tokens).await;
     all.eventually("asterctl check quorum-critical digest certs").await;
+    let arguments = fs::read_to_string(format!("/proc/{}/cmdline", all.processes["c2"].id())).unwrap();
+    assert!(arguments.ends_with("\0join\0-\0"), "{arguments}");
+    assert_eq!(all.ok("find c?/data -perm /077"), "");
+    all.exits(3, &format!("asterctl member add 1={} --token", all.addresses[0]), "runs, and needs none");
     all.exits(7, &format!("asterctl context join {admin} --name again"), "the token was used");
 
     // The first replica in the token is dead.
@@ -154,25 +206,150 @@ async fn tokens_form_a_cluster_work_once_and_leave_no_secret_on_a_node() {
 }
 
 #[tokio::test]
+async fn a_context_follows_while_all_controllers_are_replaced() {
+    let (mut all, tokens) = Machines::init(false).await;
+    all.join_all(&tokens).await;
+    all.ok("asterctl pki issue --role viewer --name vera --token | HOME=$PWD/vera asterctl context join");
+    for old in 1..=3 {
+        all.replace(old, old + 3).await;
+        all.eventually(&format!("asterctl pki revoke node{old}")).await;
+        all.processes.remove(&format!("c{old}")).into_iter().for_each(kill);
+        all.ok(&format!(
+            "asterctl pool add p{old} --wait committed; HOME=$PWD/vera asterctl pool show p{old}"
+        ));
+    }
+    for home in [".", "vera"] {
+        let endpoints = format!(" {} ", all.addresses[3..6].join(","));
+        all.exits(0, &format!("HOME=$PWD/{home} asterctl context list"), &endpoints);
+    }
+}
+
+#[tokio::test]
+async fn people_join_and_renew_by_tokens_and_are_revoked_without_their_files() {
+    let (mut all, tokens) = Machines::init(false).await;
+    all.join_all(&tokens).await;
+    let [bob, olga] = ["bob", "olga"].map(|name| format!("HOME=$PWD/{name} asterctl"));
+    let issue = "asterctl pki issue --role operator --name olga --token";
+    all.exits(2, &format!("{issue} --with-ca-key"), "expected admin");
+    all.ok(&format!(
+        "{issue} >olga.token; asterctl pki issue --role admin --name bob --token --with-ca-key >bob.token"
+    ));
+    all.exits(7, issue, "pki renew olga --token");
+    all.exits(2, "asterctl context join <olga.token", "for another CA or person");
+    all.ok(&format!("{olga} context join <olga.token; HOME=$PWD/bob sh bob.token"));
+    assert_eq!(all.ok("ls olga/.config/asterism/stars"), "ca.pem\nolga.key\nolga.pem\n");
+    all.exits(0, &format!("{olga} events"), "olga used a join token");
+    all.ok(&format!("{bob} member add 4={} --token", all.addresses[3]));
+
+    let old_key = all.ok("asterctl pki list | awk '$1 == \"olga\" { print $3 }'");
+    all.ok(&format!("asterctl pki renew olga --token | {olga} context join; {bob} pki revoke {old_key}"));
+    all.ok(&format!("{olga} pool list; asterctl pki renew olga --token >olga.token; {bob} pki revoke olga"));
+    all.exits(7, &format!("{olga} context join <olga.token"), "the token was");
+
+    // Only a follower sees this certificate.
+    let files = "--cert .config/asterism/stars/xo.pem --key .config/asterism/stars/xo.key";
+    let xo = format!("asterctl {files} --endpoints {}", all.addresses[2]);
+    all.ok(&format!("asterctl pki issue --role viewer --name xo; {xo} pool list --stale"));
+    all.eventually(&format!("{bob} pki revoke xo")).await;
+    all.ok(&format!("{bob} pki revoke admin"));
+    for holder in ["asterctl", &olga, &xo] {
+        all.eventually(&format!("{holder} pool list 2>&1 | grep 'is revoked'")).await;
+    }
+
+    // As earlier versions have left it.
+    all.ok("chmod 755 c3/data/log");
+    all.daemon("c3", "", "").await;
+    all.eventually("test $(stat -c %a c3/data/log) = 700").await;
+}
+
+#[tokio::test]
+async fn external_init_restores_a_backup_onto_new_machines() {
+    let (mut all, tokens) = Machines::init(false).await;
+    all.join_all(&tokens).await;
+    let pool = pool::pool(94, 1);
+    all.add_pools(&pool);
+    all.program(1).await;
+    all.ok("asterctl snapshot save backup; cp -r .config/asterism/stars copy");
+    all.invite("add");
+    all.ok("cp .config/asterism/stars/node4.pem copy");
+    ["c1", "c2", "c3"].into_iter().filter_map(|it| all.processes.remove(it)).for_each(kill);
+
+    let init = format!("init {}", all.addresses[4..6].join(" "));
+    for (words, text) in
+        [("clock --dir copy", "not an Asterism snapshot"), ("backup --dir c1/certificates", "--dir:")]
+    {
+        all.exits(1, &format!("asterismd --config c5/node.toml {init} --restore {words}"), text);
+    }
+    let output = all.daemon("c5", &format!("{init} --restore backup --dir copy"), "is restored").await;
+    assert!(!output.contains("Warning"), "{output}");
+    all.ok("rm -r copy; grep 'asterismd join' c5.out >token; grep 'context join' c5.out | sh");
+    all.daemon("c6", "join <token", "Controller 6 has joined").await;
+    all.program(2).await;
+    all.exits(0, "asterctl pki list", "former controller");
+    all.ok("asterctl pki revoke node1");
+    all.exits(1, "find c5 c6 | grep ca.key", "");
+}
+
+/// Follows "Change the CA" in CERTIFICATES.md.
+#[tokio::test]
+async fn external_a_cluster_gets_a_new_ca_after_the_admins_machine_is_lost() {
+    let (mut all, tokens) = Machines::init(false).await;
+    all.join_all(&tokens).await;
+    let pool = pool::pool(93, 1);
+    all.add_pools(&pool);
+    all.program(1).await;
+    all.ok("mkdir lost; mv .config/asterism/stars/admin.* lost; rm -r .config");
+
+    let (ip, endpoints) = (all.addresses[0].split_once(':').unwrap().0, all.addresses[..3].join(","));
+    all.ok(&format!(
+        "asterctl pki init --dir new --node 1={ip} --node 2={ip} --node 3={ip}
+        asterctl pki init --dir hosts
+        cp hosts/ca.pem new/ovsdb-ca.pem; cp hosts/ca.key new/ovsdb-ca.key; cp hosts/ovsdb.* new/; rm -r hosts
+        cp c1/certificates/cluster.key new/
+        for n in 1 2 3; do cat new/ca.pem >>c$n/certificates/ca.pem; done"
+    ));
+    all.eventually("test $(grep -l 'certificates reloaded' c?.log | wc -l) = 3").await;
+    all.ok(&format!(
+        "for n in 1 2 3; do cp new/node$n.* new/ovsdb.* new/ovsdb-ca.pem c$n/certificates/; done
+        asterctl context save new --endpoints {endpoints} --ca new/ca.pem --cert new/admin.pem --key new/admin.key"
+    ));
+    for address in &all.addresses[..3] {
+        all.eventually(&format!("asterctl --endpoints {address} pool list")).await;
+    }
+    all.start_host();
+    for node in ["c1", "c2", "c3"] {
+        all.ok(&format!("cp new/ca.pem {node}/certificates/"));
+        all.daemon(node, "", "").await;
+        all.eventually("asterctl check quorum-critical").await;
+    }
+    all.program(2).await;
+    let authority = all.ok("cat new/ovsdb-ca.pem");
+    until_true("the pool has the new CA", || pool.certificates("h1").values().any(|it| *it == authority))
+        .await;
+    all.exits(7, "asterctl --cert lost/admin.pem --key lost/admin.key pool list", "");
+    all.replace(1, 4).await;
+}
+
+#[tokio::test]
+async fn external_init_and_join_work_with_a_name_that_has_only_an_ipv6_address() {
+    let dir = tempfile::tempdir().unwrap();
+    let all = Machines { dir, addresses: Vec::new(), processes: BTreeMap::new(), has_fake_clock: false };
+    all.ok("timeout -s KILL 60 unshare --map-root-user --mount --net --pid --kill-child sh -ec '
+        ip link set lo up; echo ::1 six.test >hosts; mount --bind hosts /etc/hosts
+        asterismd --config c1/node.toml init six.test six.test:7402 >c1.out &
+        until grep node: c1.out >token; do sleep 0.1; done
+        asterismd --config c2/node.toml join <token >c2.out &
+        until grep joined c2.out; do sleep 0.1; done
+        grep admin: c1.out | asterctl context join
+        asterctl pool list'");
+}
+
+#[tokio::test]
 async fn external_a_cluster_programs_hosts_and_pools_for_five_years() {
     let (mut all, tokens) = Machines::init(true).await;
     all.join_all(&tokens).await;
-    let (pool, address) = (pool::pool(91, 1), all.addresses[4].clone());
-    all.ok(
-        "asterctl host prepare p1/a --address 127.0.0.1 | sed '$c cp * ~' | sh; ovsdb-tool create conf.db",
-    );
-    let (ip, port) = address.split_once(':').unwrap();
-    let host = format!(
-        "ovsdb-server conf.db --remote=punix:db.sock --remote=pssl:{port}:{ip} -p host.key -c host.pem -C controllers.pem"
-    );
-    all.spawn("host", &host);
-    all.ok(&format!(
-        "ovs-vsctl --retry --no-wait init -- set Open_vSwitch . cur_cfg=1000000
-        asterctl pool add p1
-        asterctl host add p1/a --ovsdb ssl:{address} --transport storage=10.20.1.1
-        asterctl pool add xcp --xapi {} --trust-on-first-use",
-        pool.url("h1")
-    ));
+    let pool = pool::pool(91, 1);
+    let address = all.add_pools(&pool);
     for (code, holder) in [(0, "ovsdb"), (1, "admin")] {
         let options = format!("-p {holder}.key -c {holder}.pem -C ca.pem");
         all.exits(
@@ -186,16 +363,11 @@ async fn external_a_cluster_programs_hosts_and_pools_for_five_years() {
     for (number, days) in (1..).zip([1, 31, 91, 366, 731, 1096, 1461, 1827]) {
         all.ok(&format!("echo +{days}d >next; mv next clock"));
         // Only a new connection checks the certificates.
-        all.spawn("host", &host);
+        all.restart_host();
         for node in ["c1", "c2", "c3"] {
             all.daemon(node, "", "").await;
         }
-        all.ok(&format!(
-            "asterctl --timeout 60s network create n{days} --pool p1 --pool xcp:xenbr1 --wait committed"
-        ));
-        all.eventually(&format!("ovs-vsctl br-exists ast{number}")).await;
-        all.eventually(&format!("asterctl -o json network show n{days} | jq -e '.. | .xapi_uuid? // empty'"))
-            .await;
+        all.program(number).await;
         all.eventually("asterctl check certs clock digest").await;
         all.exits(1, &format!("asterismd --config c4/node.toml {join}"), "has expired");
     }

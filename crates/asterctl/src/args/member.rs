@@ -37,6 +37,7 @@ mod tests {
         for (text, address) in [
             ("3=[fd00::1]:7400", "[fd00::1]:7400"),
             (" 3 = ctl_1:7400", "ctl_1:7400"),
+            ("3=fd00::1", "[fd00::1]:7400"),
             ("3=10.0.0.1", "10.0.0.1:7400"),
         ] {
             let member: MemberArg = text.parse().unwrap();

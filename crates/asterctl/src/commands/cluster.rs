@@ -85,7 +85,7 @@ impl Init {
             Class::OutcomeUnknown => failure
                 .with_hint(format_args!("run it again with --cluster-id {cluster_id} to learn the outcome")),
             Class::Refused if failure.is(Reason::AlreadyInitialised) => {
-                failure.with_hint("`asterctl member add` adds controllers to it")
+                failure.with_hint("`asterctl member add --token` adds controllers to it")
             }
             Class::Refused | Class::NotFound | Class::Unavailable | Class::NotPermitted | Class::Internal => {
                 failure

@@ -1,13 +1,19 @@
 //! `asterctl context`: edits the saved contexts.
 
+use std::path::Path;
+
 use anyhow::Result;
 use asterism_client::join::{self, Payload};
 use asterism_model::Name;
-use asterism_pki::token::Invitee;
+use asterism_pki::{
+    files,
+    token::{Invitee, Token},
+};
 use clap::Subcommand;
 use serde::Serialize;
 
 use crate::{
+    authority,
     connection::ConnectionArgs,
     exit::usage,
     output::{self, OutputArgs},
@@ -17,14 +23,14 @@ use crate::{
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Become the admin of a new cluster, with the token that `asterismd init` printed.
+    /// Get access to a cluster, with a token from `asterismd init` or `asterctl pki issue --token`.
     ///
-    /// Fetches the CA and an admin certificate into ~/.config/asterism/NAME, and saves a context for them.
-    /// Run it on your own machine, not on a controller, and back that directory up: it is the only copy.
-    #[command(after_help = "Examples:\n  asterctl context join - < token")]
+    /// Fetches your certificate into ~/.config/asterism/NAME, and saves a context for it, or renews the one
+    /// that you have. Run it on your own machine, not on a controller.
+    #[command(after_help = "Examples:\n  asterctl context join")]
     Join {
-        /// Token that begins with `admin:`; `-` reads it from standard input
-        token: String,
+        /// Token that begins with `admin:` or `user:` [default: from standard input]
+        token: Option<String>,
         /// Context name [default: that of the cluster]
         #[arg(long)]
         name: Option<Name>,
@@ -53,61 +59,98 @@ Examples:
 
 impl Verb {
     pub fn run(self, connection: ConnectionArgs) -> Result<()> {
-        let mut saved = SavedContexts::read()?;
-        let done = match self {
+        match self {
             Self::List(args) => {
+                let saved = SavedContexts::read()?;
                 let views = saved.contexts.into_iter().map(|(name, context)| ContextView {
                     is_current: saved.current.as_ref() == Some(&name),
                     name,
                     context,
                 });
-                return output::data(&output::list(args.output, 0, &Vec::from_iter(views))?);
+                output::data(&output::list(args.output, 0, &Vec::from_iter(views))?)
             }
-            Self::Join { token, name } => join(&mut saved, &token, name, &connection)?,
-            Self::Save { name } => {
+            Self::Join { token, name } => {
+                let token = join::read_token(token.as_deref()).map_err(usage)?;
+                edit(|saved| join(saved, &token, name, &connection))
+            }
+            Self::Save { name } => edit(|saved| {
                 let context = connection.or(saved.contexts.get(&name)).to_saved()?;
                 saved.contexts.insert(name.clone(), context);
-                format!("context {} saved and in use\n", saved.current.insert(name))
-            }
-            Self::Use { name } => {
+                Ok(format!("context {} saved and in use\n", saved.current.insert(name)))
+            }),
+            Self::Use { name } => edit(|saved| {
                 saved.get(&name)?;
-                format!("context {} in use\n", saved.current.insert(name))
-            }
-            Self::Remove { name } => {
+                Ok(format!("context {} in use\n", saved.current.insert(name)))
+            }),
+            Self::Remove { name } => edit(|saved| {
                 saved.get(&name)?;
                 saved.contexts.remove(&name);
                 saved.current.take_if(|current| *current == name);
-                format!("context {name} removed\n")
-            }
-        };
-        saved.write()?;
-        output::data(&done)
+                Ok(format!("context {name} removed\n"))
+            }),
+        }
     }
 }
 
 fn join(
     saved: &mut SavedContexts,
-    token: &str,
+    token: &Token,
     name: Option<Name>,
     connection: &ConnectionArgs,
 ) -> Result<String> {
-    let token = join::read_token(token).map_err(usage)?;
-    let Invitee::Admin { cluster } = &token.invitee else {
-        return Err(usage("this token is for a controller; use it there with `asterismd join`"));
+    let (cluster, person) = match &token.invitee {
+        Invitee::Admin { cluster } => (cluster, join::FIRST_ADMIN),
+        Invitee::Person { cluster, name } => (cluster, name.as_str()),
+        Invitee::Node { .. } => {
+            return Err(usage("this token is for a controller; use it there with `asterismd join`"));
+        }
     };
-    let name = name.map_or_else(|| cluster.parse(), Ok)?;
-    if saved.contexts.contains_key(&name) {
-        return Err(usage(format!("context {name} exists; choose another with --name")));
-    }
+    // Both become names of files.
+    let (name, person) = (name.map_or_else(|| cluster.parse(), Ok)?, person.parse::<Name>()?.to_string());
     let dir = saved_contexts::directory()?.join(name.as_str());
-    Payload::prepare(&dir)?;
-    join::redeem(&token, connection.timeout)?.unpack(&dir)?;
-    let [ca, cert, key] = ["ca.pem", "admin.pem", "admin.key"].map(|file| dir.join(file));
-    saved.contexts.insert(name.clone(), SavedContext { endpoints: token.endpoints, ca, cert, key });
-    let (name, dir) = (saved.current.insert(name), dir.display());
-    Ok(format!(
-        "context {name} saved and in use\n{dir} has the only copy of the CA's key: back it up, and keep it off the controllers\n"
-    ))
+    let [ca, cert] = [files::AUTHORITY, &person].map(|name| files::certificate_path(&dir, name));
+    let is_pinned = |ca: &Path| {
+        files::read_certificates(ca).is_ok_and(|all| all.iter().any(|it| it.fingerprint() == token.pin))
+    };
+    let old = saved.contexts.get(&name).cloned();
+    if let Some(old) = &old
+        && (!is_pinned(&old.ca) || authority::read_file(&old.cert).is_ok_and(|it| it.common_name() != person))
+    {
+        return Err(usage(format!(
+            "context {name} exists, for another CA or person; choose another with --name"
+        )));
+    }
+    if is_pinned(&ca) {
+        Payload::require_writable(&dir)?
+    } else {
+        Payload::prepare(&dir)?
+    }
+
+    let mut payload = join::redeem(token, connection.timeout)?;
+    files::keep_pair(&dir, &person, &payload.pair(&person)?)?;
+    payload.files.retain(|file, _| !dir.join(file).exists());
+    let has_ca_key = payload.unpack(&dir)?.contains(&files::key_path(&dir, files::AUTHORITY));
+    let (endpoints, members) = old.map(|old| (old.endpoints, old.members)).unwrap_or_default();
+    let mut context = SavedContext { endpoints, ca, cert, key: files::key_path(&dir, &person), members };
+    context.follow(&token.endpoints);
+    saved.contexts.insert(name.clone(), context);
+    let mut done = format!("context {} saved and in use\n", saved.current.insert(name));
+    if has_ca_key {
+        done += &format!(
+            "{} has the CA's key, and no controller does: back it up, and keep it secret\n",
+            dir.display()
+        );
+    }
+    Ok(done)
+}
+
+/// Changes the file under its lock, and prints what was done.
+fn edit(change: impl FnOnce(&mut SavedContexts) -> Result<String>) -> Result<()> {
+    let _lock = saved_contexts::lock_file().filter(|file| file.lock().is_ok());
+    let mut saved = SavedContexts::read()?;
+    let done = change(&mut saved)?;
+    saved.write()?;
+    output::data(&done)
 }
 
 #[derive(Serialize)]

@@ -147,7 +147,7 @@ impl Verify {
 /// Hosts, networks and centers return to the state of the snapshot. Networks created since are removed from
 /// the hosts, except bridges with VMs; hosts added since are removed from the cluster. Members, ids and the
 /// event log stay. Hosts refuse every leader of the replaced state. Without --yes it only shows the file. To
-/// restore onto new, empty controllers use `asterctl cluster init --restore`.
+/// restore onto new machines use `asterismd init --restore`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

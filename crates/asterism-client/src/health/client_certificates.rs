@@ -23,9 +23,16 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
         let when = expiry_text(now_ms, ends_ms);
         certificate_severity(now_ms, ends_ms)?;
         let what = format!("the certificate of `{name}` {when}");
-        let remedy = format!("`asterctl pki renew {name}`, and give {name} the new files");
+        let remedy = format!("`asterctl pki renew {name} --token`; a program needs the new files instead");
         Some(
-            Symptom::new(Check::Certs, Severity::Warning, format!("certificate {name}"), what).remedy(remedy),
+            Symptom::new(
+                Check::Certs,
+                "certificate_expires",
+                Severity::Warning,
+                format!("certificate {name}"),
+                what,
+            )
+            .remedy(remedy),
         )
     });
     others.chain(own.and_then(|own| own_symptom(now_ms, own))).collect()
@@ -35,7 +42,11 @@ fn own_symptom(now_ms: u64, own: &OwnCertificate) -> Option<Symptom> {
     let OwnCertificate { name, ends_ms } = own;
     let severity = certificate_severity(now_ms, *ends_ms)?;
     let what = format!("your certificate, `{name}`, {}", expiry_text(now_ms, *ends_ms));
-    let remedy =
-        format!("`asterctl pki renew {name}` on the machine with the CA's key, then use the new files");
-    Some(Symptom::new(Check::Certs, severity, format!("certificate {name}"), what).remedy(remedy))
+    let remedy = format!(
+        "`asterctl pki renew {name}` on the machine with the CA's key; with `--token` if that is another one"
+    );
+    Some(
+        Symptom::new(Check::Certs, "certificate_expires", severity, format!("certificate {name}"), what)
+            .remedy(remedy),
+    )
 }

@@ -50,11 +50,14 @@ fn recovery(cluster: &v1::ClusterStatus) -> String {
 
 fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     use Severity::{Critical, Note, Warning};
-    let symptom =
-        |severity, about: &str, what: String| Symptom::new(Check::QuorumCritical, severity, about, what);
+    let symptom = |alarm, severity, about: &str, what: String| {
+        Symptom::new(Check::QuorumCritical, alarm, severity, about, what)
+    };
     if cluster.cluster_id.is_none() {
         let what = "it is not initialised".to_owned();
-        return vec![symptom(Critical, "cluster", what).remedy("`asterctl cluster init`, once")];
+        return vec![
+            symptom("not_initialised", Critical, "cluster", what).remedy("`asterctl cluster init`, once"),
+        ];
     }
     let (all, left) = (count_voters(cluster, |_| true), count_voters(cluster, takes_part));
     let majority = all / 2 + 1;
@@ -73,7 +76,7 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
         } else {
             recovery(cluster)
         };
-        found.push(symptom(Critical, "cluster", what).remedy(remedy));
+        found.push(symptom("no_quorum", Critical, "cluster", what).remedy(remedy));
     } else if cluster.leader.is_none() {
         let what = format!("no controller leads, although {}", voters_text(left, all));
         let check =
@@ -83,33 +86,47 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
         } else {
             format!("{check}, and start those that don't answer; as a last resort, {}", recovery(cluster))
         };
-        found.push(symptom(Critical, "cluster", what).remedy(remedy));
+        found.push(symptom("no_leader", Critical, "cluster", what).remedy(remedy));
     } else if left < all && left == majority {
         let what = format!("{}: one more failure loses the quorum", voters_text(left, all));
-        found.push(symptom(Warning, "cluster", what).remedy("restart the controllers that don't answer"));
+        found.push(
+            symptom("quorum_at_risk", Warning, "cluster", what)
+                .remedy("restart the controllers that don't answer"),
+        );
     } else if all % 2 == 0 {
         let tolerated = (all - 1) / 2;
         let what = format!("{all} voters tolerate no more failures than {}: {tolerated}", all - 1);
-        found.push(symptom(Note, "cluster", what).remedy("run an odd number of controllers"));
+        found.push(symptom("even_voters", Note, "cluster", what).remedy("run an odd number of controllers"));
     } else if all == 1 {
         let what = "one voter tolerates no failure".to_owned();
-        found.push(symptom(Note, "cluster", what).remedy("run three controllers"));
+        found.push(symptom("one_voter", Note, "cluster", what).remedy("run three controllers"));
     }
     for replica in &cluster.replicas {
         let about = format!("controller {}", replica.node);
         if !replica.refused.is_empty() {
             let what = format!("is refused by the others: {}", replica.refused);
-            found.push(symptom(Critical, &about, what).remedy("OPERATIONS: A controller lost data"));
+            found.push(
+                symptom("controller_refused", Critical, &about, what)
+                    .remedy("OPERATIONS: A controller lost data"),
+            );
         }
         match &replica.status {
             Some(Status::Unreachable(why)) => found.push(
-                symptom(Warning, &about, format!("does not answer at {}: {why}", replica.address))
-                    .remedy("OPERATIONS: A controller is down"),
+                symptom(
+                    "controller_down",
+                    Warning,
+                    &about,
+                    format!("does not answer at {}: {why}", replica.address),
+                )
+                .remedy("OPERATIONS: A controller is down"),
             ),
             Some(Status::Reachable(status)) => {
                 if let Some(lag) = status.lag.filter(|lag| *lag > LAG) {
                     let what = format!("is {lag} entries behind the leader");
-                    found.push(symptom(Warning, &about, what).remedy("check its disk and its network"));
+                    found.push(
+                        symptom("controller_behind", Warning, &about, what)
+                            .remedy("check its disk and its network"),
+                    );
                 }
             }
             None => {}
@@ -119,19 +136,29 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     for node in statuses.flat_map(|status| &status.duplicates).collect::<BTreeSet<_>>() {
         let what =
             format!("two processes run as controller {node}, each with its own copy of the data directory");
-        found.push(symptom(Warning, &format!("controller {node}"), what).remedy("stop the copy"));
+        found.push(
+            symptom("controller_copied", Warning, &format!("controller {node}"), what)
+                .remedy("stop the copy"),
+        );
     }
     for invited in cluster.invited.iter().filter(|invited| invited.is_silent) {
         let what = format!("is to join at {}, and waits for {}", invited.address, invited.waiting_for);
-        let remedy = format!("start it, or run `asterctl member remove {}`", invited.node);
-        found.push(symptom(Warning, &format!("controller {}", invited.node), what).remedy(remedy));
+        let remedy = format!(
+            "start it, or run `asterctl member remove {}`. If it runs, check its firewall and its clock. For a new token, repeat the command that invited it",
+            invited.node
+        );
+        found.push(
+            symptom("controller_not_started", Warning, &format!("controller {}", invited.node), what)
+                .remedy(remedy),
+        );
     }
     found.extend(versions(cluster));
     let is_read_only = |it: &v1::Settings| it.mode() == v1::Mode::ReadOnly;
     if cluster.settings.as_ref().is_some_and(is_read_only) {
         let what = "read-only mode: the leader changes nothing".to_owned();
         found.push(
-            symptom(Note, "cluster", what).remedy("`asterctl settings --mode active` when you are ready"),
+            symptom("read_only", Note, "cluster", what)
+                .remedy("`asterctl settings --mode active` when you are ready"),
         );
     }
     found
@@ -153,7 +180,7 @@ fn versions(cluster: &v1::ClusterStatus) -> Option<Symptom> {
         let remedy = "run `asterctl upgrade finalize` once no controller needs the older version";
         (!is_finalized).then_some((what, remedy))?
     };
-    Some(Symptom::new(Check::QuorumCritical, Severity::Note, "cluster", what).remedy(remedy))
+    Some(Symptom::new(Check::QuorumCritical, "upgrade", Severity::Note, "cluster", what).remedy(remedy))
 }
 
 /// Compares the replicas' digests, and reports the last entry at which they differ.
@@ -175,7 +202,9 @@ fn digests(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
             format!("the states of controllers differ after entry {index}: {}", groups.join(" against "));
         let remedy = "stop the controller in the minority, keep its data directory for analysis, and replace it with a \
             new node; OPERATIONS: A controller's state differs";
-        return vec![Symptom::new(Check::Digest, Severity::Critical, "cluster", what).remedy(remedy)];
+        return vec![
+            Symptom::new(Check::Digest, "states_differ", Severity::Critical, "cluster", what).remedy(remedy),
+        ];
     }
     let is_compared = at.values().flat_map(BTreeMap::values).any(|nodes| nodes.len() > 1);
     if cluster.replicas.len() > 1 && !is_compared {
@@ -184,7 +213,9 @@ fn digests(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
             _ => "the controllers have no common entry yet at which their states can be compared",
         };
         let checks = [Check::Digest].into_iter().chain((answering.len() < 2).then_some(Check::Clock));
-        return checks.map(|check| Symptom::new(check, Severity::Unknown, check.into_str(), what)).collect();
+        return checks
+            .map(|check| Symptom::new(check, "unknown", Severity::Unknown, check.into_str(), what))
+            .collect();
     }
     Vec::new()
 }

@@ -4,8 +4,10 @@ use asterism_pki::{Certificate, Holder};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{View, time, time_short};
-use crate::output::table::table;
+use super::{Row, View, time, time_short};
+use crate::output::table::{list, table};
+
+generated!("certificate");
 
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct CertificatesView {
@@ -95,5 +97,31 @@ impl View for CertificatesView {
     fn text(&self) -> String {
         let rows: Vec<Vec<String>> = self.certificates.iter().map(CertificateView::row).collect();
         table(&["FILE", "SUBJECT", "ROLE", "NAMES", "EXPIRES", "DAYS", "STATUS"], &rows)
+    }
+}
+
+/// How many digits of a key's id are shown, and are enough to name the key.
+pub const KEY_DIGITS: usize = 12;
+
+impl Row for KnownCertificateView {
+    const COLUMNS: &'static [&'static str] = &["NAME", "ROLE", "KEY", "VALID FROM", "EXPIRES", "STATUS"];
+
+    fn cells(&self) -> Vec<String> {
+        vec![
+            self.name.clone(),
+            self.role.clone(),
+            self.key_id.chars().take(KEY_DIGITS).collect(),
+            time_short(&self.starts),
+            time_short(&self.ends),
+            if self.is_revoked { "revoked" } else { "valid" }.into(),
+        ]
+    }
+}
+
+impl View for KnownCertificateView {
+    const KIND: &'static str = "KnownCertificate";
+
+    fn text(&self) -> String {
+        list(std::slice::from_ref(self))
     }
 }

@@ -1,22 +1,20 @@
 //! Invites a controller for `member add` and `member replace`, and prints its configuration or a join token.
 
-use std::{fs, path::Path};
-
 use anyhow::Result;
-use asterism_api::v1;
-use asterism_client::join::{self, Payload, SHARED_FILES};
-use asterism_model::{FeatureLevel, NodeId, hex};
-use asterism_pki::{CLUSTER_KEY, Issued, Subject, cluster_key_id, files, token::Invitee};
+use asterism_api::{Class, Failure, v1};
+use asterism_client::join;
+use asterism_model::{FeatureLevel, NodeId};
+use asterism_pki::{Subject, files, token::Invitee};
 use clap::Args;
 
 use super::{Change, Goal, WaitArgs, dry_run, request, warn};
 use crate::{
     args::MemberArg,
-    authority::{AuthorityArgs, problem, unreadable},
+    authority::{self, AuthorityArgs, problem},
     change::require_level,
     clock::now,
+    commands::pki::token::shared_files,
     context::Context,
-    exit::Problem,
     output,
     view::member::node_config,
 };
@@ -53,9 +51,17 @@ impl InviteArgs {
             None => Change::Add(by),
         };
         if self.dry_run {
+            if self.token {
+                require_stopped(&context.client.cluster_status().await?, new.node)?;
+            }
             return dry_run(context, &Default::default(), request(change, false)).await;
         }
         self.invite(context, new, request(change, false)).await?;
+        if let Some(old) = replaced {
+            output::notice(&format!(
+                "note: once controller {old} has left, stop it, and run `asterctl pki revoke node{old}`"
+            ));
+        }
         self.wait.until(context, Goal::Joined { node: new.node, replaced }).await
     }
 
@@ -75,47 +81,32 @@ impl InviteArgs {
         }
         let status = client.cluster_status().await?;
         require_level(&status, "--token", FeatureLevel::TOKENS)?;
-        let authority = files::open_authority(&dir).map_err(problem)?;
-        let payload =
-            shared_files(&dir, &status)?.for_node(&authority, NodeId(new.node), &new.address, now())?;
+        require_stopped(&status, new.node)?;
+        let subject = Subject::Node { node: NodeId(new.node), addresses: Vec::new() };
+        let (authority, name) = (authority::open(&dir, &subject)?, subject.common_name());
+        let payload = shared_files(&dir, &status, false)?.for_node(
+            &authority,
+            NodeId(new.node),
+            &new.address,
+            now(),
+        )?;
         warn(&client.call(request).await?);
-        keep_certificate(&dir, &format!("node{}", new.node), &payload)?;
+        // `pki renew` needs it later.
+        files::keep_pair(&dir, &name, &payload.pair(&name)?).map_err(problem)?;
         let endpoints = status.replicas.into_iter().map(|replica| replica.address).collect();
         let invitee = Invitee::Node { address: new.address.to_string() };
         output::data(&(join::issue(client, &authority, endpoints, invitee, &payload).await? + "\n"))
     }
 }
 
-fn shared_files(dir: &Path, status: &v1::ClusterStatus) -> Result<Payload> {
-    let mut payload = Payload { cluster: status.name().parse()?, node: None, files: [].into() };
-    for name in SHARED_FILES {
-        let path = dir.join(name);
-        if path.exists() || !name.starts_with(files::OVSDB_AUTHORITY) {
-            payload
-                .files
-                .insert(name.into(), fs::read_to_string(&path).map_err(|it| unreadable(&path, &it))?);
-        }
+/// A controller that runs has its files. New ones would only displace them in the CA's directory.
+fn require_stopped(status: &v1::ClusterStatus, node: u64) -> Result<()> {
+    if status.replicas.iter().any(|it| it.node == node && it.reachable().is_some())
+        || status.invited.iter().any(|it| it.node == node && !it.is_silent)
+    {
+        let text =
+            format!("--token: controller {node} runs, and needs none; expected a new id, or no --token");
+        return Err(Failure::local(Class::Refused, text).into());
     }
-    let keys = payload.files[CLUSTER_KEY].split(|it: char| !it.is_ascii_hexdigit()).filter_map(hex::decode);
-    let ids: Vec<String> = keys.map(|key| cluster_key_id(&key)).collect();
-    for replica in &status.replicas {
-        if let Some(own) = replica.reachable()
-            && own.secrets_keys.iter().any(|id| !ids.contains(id))
-        {
-            let (path, node) = (dir.join(CLUSTER_KEY), replica.node);
-            let text =
-                format!("{} lacks a key of controller {node}; copy the file from there", path.display());
-            return Err(Problem::Certificate(text).into());
-        }
-    }
-    Ok(payload)
-}
-
-/// `pki renew` and `pki revoke` need it later.
-fn keep_certificate(dir: &Path, name: &str, payload: &Payload) -> Result<()> {
-    let [certificate_pem, key_pem] =
-        ["pem", "key"].map(|kind| payload.files[&format!("{name}.{kind}")].clone());
-    let write =
-        if files::certificate_path(dir, name).exists() { files::replace_pair } else { files::write_pair };
-    write(dir, name, &Issued { certificate_pem, key_pem }).map_err(problem)
+    Ok(())
 }

@@ -49,7 +49,13 @@ impl Verb {
             }
             Self::Remove(Remove { node, force, admin }) => {
                 is_forced = force.confirmed(node)?;
-                (admin, Change::Remove(node), format!("{node} removed; stop it, its id can't be used again"))
+                (
+                    admin,
+                    Change::Remove(node),
+                    format!(
+                        "{node} removed; stop it, and run `asterctl pki revoke node{node}`. Its id can't be used again"
+                    ),
+                )
             }
             Self::Drain(Drain { node, wait: limit, admin }) => {
                 wait = Some((limit, Goal::NotLeading { node }));

@@ -1,8 +1,10 @@
 //! `asterctl pki`: manages certificates on the machine that has the CA's key.
 
 mod extend;
+mod list;
 mod renew;
 mod revoke;
+pub mod token;
 
 use std::path::{Path, PathBuf};
 
@@ -15,11 +17,13 @@ use crate::{
     authority::{self, AuthorityArgs, DEFAULT_DIR, problem, unreadable},
     clock::now,
     connection::ConnectionArgs,
+    context::Context,
     exit::Problem,
     output::{self, Format, OutputArgs},
     view::certificate::{CertificateView, CertificatesView, Standing},
 };
 use renew::Renew;
+use token::TokenArgs;
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
@@ -28,6 +32,8 @@ pub enum Verb {
     Renew(Renew),
     Extend(extend::Extend),
     Revoke(revoke::Revoke),
+    #[command(alias = "ls")]
+    List(list::List),
     Show(Show),
 }
 
@@ -35,10 +41,11 @@ impl Verb {
     pub async fn run(self, connection: &ConnectionArgs) -> Result<()> {
         match self {
             Self::Init(init) => init.run(),
-            Self::Issue(issue) => issue.run(connection),
-            Self::Renew(renew) => renew.run(connection),
+            Self::Issue(issue) => issue.run(connection).await,
+            Self::Renew(renew) => renew.run(connection).await,
             Self::Extend(extend) => extend.run(connection).await,
             Self::Revoke(revoke) => revoke.run(connection).await,
+            Self::List(list) => list.run(&mut Context::connect(&connection.clone().with_context()?)?).await,
             Self::Show(show) => show.run(connection),
         }
     }
@@ -102,7 +109,7 @@ fn node(text: &str) -> Result<Subject, String> {
     group(ArgGroup::new("holder").required(true).args(["node", "role", "ovsdb", "orchestra", "host"])),
     after_help = "\
 Examples:
-  asterctl pki issue --role operator --name alice
+  asterctl pki issue --role operator --name alice --token
   asterctl pki issue --role viewer --name grafana --days 1825
   asterctl pki issue --node 4 --address 10.0.0.4
   asterctl pki issue --ovsdb --dir other
@@ -143,6 +150,9 @@ pub struct Issue {
     days: Option<i64>,
 
     #[command(flatten)]
+    delivery: TokenArgs,
+
+    #[command(flatten)]
     authority: AuthorityArgs,
 
     #[command(flatten)]
@@ -150,14 +160,28 @@ pub struct Issue {
 }
 
 impl Issue {
-    pub fn run(self, connection: &ConnectionArgs) -> Result<()> {
+    pub async fn run(self, connection: &ConnectionArgs) -> Result<()> {
         let dir = &self.authority.dir(connection)?;
         let subject = self.subject();
         let authority = authority::open(dir, &subject)?;
         let now = now();
-        let days = self.days.unwrap_or_else(|| authority.default_days(&subject, now));
+        // Whoever has the CA's key could renew their own certificate anyway.
+        let usual = if self.delivery.with_ca_key {
+            authority.days_left(now)
+        } else {
+            authority.default_days(&subject, now)
+        };
+        let days = self.days.unwrap_or(usual);
         let issued = authority.issue(&subject, now, days).map_err(problem)?;
         let name = subject.common_name();
+        if self.delivery.token {
+            files::require_free(dir, &name).map_err(|error| {
+                Problem::Certificate(format!(
+                    "{error}; `asterctl pki renew {name} --token` issues another token"
+                ))
+            })?;
+            return self.delivery.send(connection, (dir, &name), &authority, &subject, issued).await;
+        }
         if subject == Subject::Orchestra {
             let dir = dir.join(&name);
             files::write_for_orchestra(&dir, &authority, &issued).map_err(problem)?;
@@ -187,7 +211,7 @@ impl Issue {
     }
 }
 
-/// Show certificates with their holders, roles and expiry dates.
+/// Show certificate files with their holders, roles and expiry dates.
 ///
 /// Exit code 8: one expires soon. 9: one has expired.
 #[derive(Debug, Args)]

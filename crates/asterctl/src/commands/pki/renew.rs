@@ -4,11 +4,11 @@ use std::path::Path;
 
 use anyhow::Result;
 use asterism_model::{Machine, Name};
-use asterism_pki::{Certificate, DAY, Subject, files};
+use asterism_pki::{Authority, Certificate, DAY, Issued, Subject, files};
 use clap::Args;
 
 use super::{
-    AuthorityArgs, ConnectionArgs, OutputArgs,
+    AuthorityArgs, ConnectionArgs, OutputArgs, TokenArgs,
     authority::{self, read},
     certificates_in, now, print, problem,
 };
@@ -28,7 +28,7 @@ const AUTHORITIES: [&str; 2] = [files::AUTHORITY, files::OVSDB_AUTHORITY];
 #[command(after_help = "\
 Examples:
   asterctl pki renew
-  asterctl pki renew alice --days 60
+  asterctl pki renew alice --days 60 --token
   asterctl pki renew node2 --address 10.0.0.22")]
 pub struct Renew {
     /// Certificates in DIR, by file name without extension
@@ -44,6 +44,9 @@ pub struct Renew {
     days: Option<i64>,
 
     #[command(flatten)]
+    delivery: TokenArgs,
+
+    #[command(flatten)]
     authority: AuthorityArgs,
 
     #[command(flatten)]
@@ -51,24 +54,36 @@ pub struct Renew {
 }
 
 impl Renew {
-    pub fn run(self, connection: &ConnectionArgs) -> Result<()> {
+    pub async fn run(self, connection: &ConnectionArgs) -> Result<()> {
         let dir = &self.authority.dir(connection)?;
-
+        if self.delivery.token && self.names.len() != 1 {
+            return Err(usage("--token: expected exactly one NAME"));
+        }
         let names = if self.names.is_empty() { expiring_soon(dir)? } else { self.names.clone() };
         if names.is_empty() {
             output::notice(&format!("no certificate in {} expires soon", dir.display()));
             return Ok(());
         }
-        let renewed = names.iter().map(|name| self.renew(dir, name.as_str()));
-        let renewed = renewed.collect::<Result<Vec<_>>>()?;
-        print(&self.output, dir, &renewed)
+        let names = Vec::from_iter(names.iter().map(Name::to_string));
+        for name in &names {
+            let (authority, subject, issued) = self.renew(dir, name)?;
+            if self.delivery.token {
+                return self.delivery.send(connection, (dir, name), &authority, &subject, issued).await;
+            }
+            files::replace_pair(dir, name, &issued).map_err(problem)?;
+        }
+        print(&self.output, dir, &names)
     }
 
-    fn renew(&self, dir: &Path, name: &str) -> Result<String> {
+    fn renew(&self, dir: &Path, name: &str) -> Result<(Authority, Subject, Issued)> {
         if AUTHORITIES.contains(&name) {
             return Err(usage(
                 "the CA can't be renewed: create a new CA in another --dir, trust both CAs everywhere, then issue new certificates (OPERATIONS: Certificates and roles)",
             ));
+        }
+        if self.delivery.token && !files::certificate_path(dir, name).exists() {
+            let remedy = format!("run `asterctl pki issue --role ROLE --name {name} --token`");
+            return Err(Problem::Certificate(format!("{} has no {name}.pem; {remedy}", dir.display())).into());
         }
         let old = read(dir, name)?;
         let subject = self.subject(name, &old)?;
@@ -83,8 +98,7 @@ impl Renew {
         let as_before = (old.ends() - old.starts()) / DAY;
         let days = self.days.unwrap_or_else(|| as_before.min(most).max(1));
         let issued = authority.issue(&subject, now, days).map_err(problem)?;
-        files::replace_pair(dir, name, &issued).map_err(problem)?;
-        Ok(name.to_owned())
+        Ok((authority, subject, issued))
     }
 
     fn subject(&self, name: &str, old: &Certificate) -> Result<Subject> {

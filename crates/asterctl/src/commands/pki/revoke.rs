@@ -1,12 +1,13 @@
 //! `asterctl pki revoke`
 
 use std::{
+    collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
 };
 
 use anyhow::{Context as _, Result};
-use asterism_api::v1;
+use asterism_api::{Client, Reason, v1};
 use asterism_pki::files;
 use clap::Args;
 
@@ -16,6 +17,7 @@ use crate::{
     context::Context,
     exit::{Problem, usage},
     output,
+    view::certificate::KEY_DIGITS,
 };
 
 /// The subdirectory for revoked certificates.
@@ -23,16 +25,16 @@ const REVOKED: &str = "revoked";
 
 /// Revoke the certificate of a person, a program or a former controller.
 ///
-/// All controllers refuse it at once, and close its connections. This can't be undone. A name also covers the
-/// certificates that `pki renew` has replaced, and moves the files to DIR/revoked. Requires the role admin.
+/// All controllers refuse it at once, and close its connections. This can't be undone. A name covers its
+/// certificates in `pki list` and in DIR, and moves the files to DIR/revoked. Requires the role admin.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   asterctl pki revoke alice
   asterctl pki revoke ./grafana.pem")]
 pub struct Revoke {
-    /// Name of a certificate in DIR, or the path of a certificate file
-    #[arg(value_name = "NAME|FILE")]
+    /// Name of its holder, its KEY in `pki list`, or the path of a certificate file
+    #[arg(value_name = "NAME|KEY|FILE")]
     certificate: String,
 
     /// Check the change, and change nothing
@@ -50,42 +52,76 @@ impl Revoke {
         let paths =
             if is_file { vec![PathBuf::from(&self.certificate)] } else { named(&dir, &self.certificate)? };
         let client = &mut Context::connect(&connection)?.client;
-        let (mut requests, mut is_change) = (Vec::new(), false);
+        let mut keys = if is_file { Keys::new() } else { listed(client, &self.certificate).await? };
         for path in &paths {
             let certificate = authority::read_file(path)?;
             require_trusted(path, &connection)?;
-            if connection.certificate().is_some_and(|own| own.key_id() == certificate.key_id()) {
-                return Err(usage(format!(
-                    "{} is your own certificate; revoke it as another admin",
-                    path.display()
-                )));
-            }
-            let request = v1::RevokeCertificateRequest { certificate: certificate.to_pem() };
+            let request =
+                v1::RevokeCertificateRequest { certificate: certificate.to_pem(), key_id: String::new() };
+            keys.insert(certificate.key_id(), (path.display().to_string(), request));
+        }
+        if keys.is_empty() {
+            return Err(Problem::Certificate(format!(
+                "no certificate `{}` is known to the cluster or in {}; expected a NAME or KEY of `asterctl pki list`, or a file",
+                self.certificate,
+                dir.display()
+            ))
+            .into());
+        }
+        if let Some((shown, _)) = connection.certificate().and_then(|own| keys.get(&own.key_id())) {
+            return Err(usage(format!(
+                "{shown} is your own certificate; revoke it as another admin, or name another KEY of `asterctl pki list`"
+            )));
+        }
+        let mut is_change = false;
+        for (_, request) in keys.values() {
             let change = Some(Change::RevokeCertificate(request.clone()));
             is_change |= client.call(v1::PreviewWriteRequest { change }).await?.is_change;
-            requests.push(request);
         }
         if self.dry_run && is_change {
-            paths
-                .iter()
-                .try_for_each(|path| output::data(&format!("{} would be revoked\n", path.display())))?;
+            keys.values().try_for_each(|(shown, _)| output::data(&format!("{shown} would be revoked\n")))?;
             return Err(Problem::ChangesPending.into());
         }
-        for (path, request) in paths.iter().zip(requests) {
+        for (shown, request) in keys.into_values() {
             if is_change {
                 client.call(request).await?;
             }
-            output::data(&format!("{} is revoked\n", path.display()))?;
+            output::data(&format!("{shown} is revoked\n"))?;
         }
-        if files::certificate_path(&dir, files::AUTHORITY).exists() {
+        if paths.is_empty() {
+            output::notice(
+                "note: this covers no certificate that the cluster has never seen. If its holder has the CA's key, \
+                see CERTIFICATES: Change the CA",
+            );
+        }
+        if files::key_path(&dir, files::AUTHORITY).exists() {
             authority::warn_if_hosts_trust_all(&dir);
         }
-        if is_file || self.dry_run { Ok(()) } else { set_aside(&dir, &self.certificate) }
+        let is_in_dir = !is_file && files::certificate_path(&dir, &self.certificate).exists();
+        if is_in_dir && !self.dry_run { set_aside(&dir, &self.certificate) } else { Ok(()) }
     }
 }
 
+/// By the id of the key: how messages name the certificate, and the request that revokes it.
+type Keys = BTreeMap<String, (String, v1::RevokeCertificateRequest)>;
+
+/// The cluster's certificates with this name or key. An older cluster lists none.
+async fn listed(client: &mut Client, wanted: &str) -> Result<Keys> {
+    let all = match client.call(v1::ListCertificatesRequest::default()).await {
+        Err(failure) if failure.is_unknown_call() || failure.is(Reason::FeatureClosed) => Vec::new(),
+        answer => answer?.certificates,
+    };
+    let is_key = wanted.len() >= KEY_DIGITS;
+    let found = all.into_iter().filter(|it| it.name == wanted || (is_key && it.key_id.starts_with(wanted)));
+    let keys = found.map(|v1::KnownCertificate { name, key_id, .. }| {
+        let shown = format!("{} with key {key_id:.KEY_DIGITS$}", output::table::one_line(&name));
+        (key_id.clone(), (shown, v1::RevokeCertificateRequest { certificate: String::new(), key_id }))
+    });
+    Ok(keys.collect())
+}
+
 /// DIR may belong to another cluster. The holder would then keep access to this one.
-fn require_trusted(path: &Path, connection: &ConnectionArgs) -> Result<()> {
+pub(super) fn require_trusted(path: &Path, connection: &ConnectionArgs) -> Result<()> {
     let read = |path: &Path| files::read_certificates(path).map_err(authority::problem);
     let trusted = connection.ca.as_deref().map(read).transpose()?.unwrap_or_default();
     if read(path)?.iter().any(|certificate| trusted.iter().any(|ca| certificate.is_signed_by(ca))) {
@@ -102,7 +138,7 @@ fn named(dir: &Path, name: &str) -> Result<Vec<PathBuf>> {
     let replaced = dir.join(files::REPLACED);
     let mut paths = if replaced.exists() { certificates_in(&replaced)? } else { Vec::new() };
     paths.retain(|path| path.with_extension("").file_stem().is_some_and(|stem| stem == name));
-    paths.insert(0, files::certificate_path(dir, name));
+    paths.extend(Some(files::certificate_path(dir, name)).filter(|path| path.exists()));
     Ok(paths)
 }
 

@@ -143,9 +143,9 @@ fn expiring_client_certificates_are_named() {
         &facts,
         expect![[r#"
             critical  certificate admin: your certificate, `admin`, expires in 2 days
-                do: `asterctl pki renew admin` on the machine with the CA's key, then use the new files
+                do: `asterctl pki renew admin` on the machine with the CA's key; with `--token` if that is another one
             warning  certificate alice: the certificate of `alice` expires in 9 days
-                do: `asterctl pki renew alice`, and give alice the new files
+                do: `asterctl pki renew alice --token`; a program needs the new files instead
             1 critical, 1 warning
         "#]],
     );

@@ -15,7 +15,7 @@ use crate::{Caller, Operation, Reply, Timestamp, config::Batch};
 pub const MAX_AUDIT: usize = 2000;
 
 /// How many steps of a batch get their own entry, so that one batch can't displace the whole trail.
-const MAX_STEPS: usize = MAX_AUDIT / 4;
+pub(crate) const MAX_STEPS: usize = MAX_AUDIT / 4;
 
 /// The maximum length of an entry's details or refusal, in bytes. A longer text is cut and ends in an
 /// ellipsis.
@@ -39,6 +39,9 @@ pub struct AuditEntry {
     /// The operation in JSON, without secrets; cut at 400 bytes.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub details: String,
+    /// The old and new values of the configuration.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub difference: String,
     pub result: AuditResult,
 }
 

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::{HostId, NetworkId, NetworkState, ObservedGuest, PoolId, PoolLink, Timestamp, event::MAX_EVENTS};
 
 /// The most text in each list of observations.
-const MAX_BYTES: usize = 1 << 20;
+pub(crate) const MAX_BYTES: usize = 1 << 20;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct History {

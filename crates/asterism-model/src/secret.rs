@@ -32,6 +32,8 @@ pub enum SecretOwner {
     XapiPassword(XapiUuid),
     /// The secret from which the keys of encrypted networks are derived.
     Tunnels,
+    /// The URL of a webhook.
+    Webhook,
 }
 
 impl SecretOwner {
@@ -43,6 +45,7 @@ impl SecretOwner {
         match self {
             Self::XapiPassword(pool) => pool.0.to_be_bytes().to_vec(),
             Self::Tunnels => b"tunnels of encrypted networks\0".to_vec(),
+            Self::Webhook => b"the URL of a webhook\0".to_vec(),
         }
     }
 }
@@ -64,7 +67,8 @@ impl NetworkState {
     pub fn secrets(&self) -> impl Iterator<Item = (SecretOwner, &SealedSecret)> {
         let pools = self.pools.values().filter_map(|pool| pool.xapi());
         let passwords = pools.map(|xapi| (SecretOwner::XapiPassword(xapi.uuid), &xapi.access.password));
-        passwords.chain(self.tunnel_secret.as_ref().map(|secret| (SecretOwner::Tunnels, secret)))
+        let urls = self.webhooks.values().map(|it| (SecretOwner::Webhook, &it.receiver.secret));
+        passwords.chain(urls).chain(self.tunnel_secret.as_ref().map(|secret| (SecretOwner::Tunnels, secret)))
     }
 
     pub(crate) fn secrets_mut(&mut self) -> impl Iterator<Item = &mut SealedSecret> {
@@ -72,6 +76,7 @@ impl NetworkState {
             Management::Xapi(xapi) => Some(xapi),
             Management::Static => None,
         });
-        pools.map(|xapi| &mut xapi.access.password).chain(self.tunnel_secret.as_mut())
+        let urls = self.webhooks.values_mut().map(|it| &mut it.receiver.secret);
+        pools.map(|xapi| &mut xapi.access.password).chain(urls).chain(self.tunnel_secret.as_mut())
     }
 }

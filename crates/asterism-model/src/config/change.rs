@@ -143,7 +143,7 @@ fn withdrawal(
 }
 
 /// Files omit these defaults, but a change shows both values.
-fn with_defaults(mut resource: Value) -> Value {
+pub(super) fn with_defaults(mut resource: Value) -> Value {
     if let Some(fields) = resource.as_object_mut() {
         fields.entry("shape").or_insert_with(|| Shape::Stars.to_string().into());
         for field in ["tunnels", "default_tunnels"] {

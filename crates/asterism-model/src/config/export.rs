@@ -59,7 +59,7 @@ impl Configuration {
 }
 
 impl PoolConfig {
-    fn of(pool: &Pool) -> Self {
+    pub(super) fn of(pool: &Pool) -> Self {
         let xapi = pool.xapi().map(|xapi| XapiConfig {
             addresses: xapi.access.addresses.clone(),
             user: xapi.access.user.clone(),
@@ -77,7 +77,7 @@ impl PoolConfig {
 }
 
 impl HostConfig {
-    fn of(state: &NetworkState, host: &Host) -> Self {
+    pub(super) fn of(state: &NetworkState, host: &Host) -> Self {
         let configured = host.xapi.is_none().then_some(host);
         let transports = configured.iter().flat_map(|host| &host.transports);
         Self {

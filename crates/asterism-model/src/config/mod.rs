@@ -5,6 +5,7 @@
 
 mod batch;
 mod change;
+mod difference;
 mod export;
 mod identity;
 mod impact;
@@ -18,6 +19,7 @@ mod types;
 pub use crate::settings::SettingsConfig;
 pub use batch::{Batch, Precondition, Step};
 pub use change::{Action, Change, FieldChange, all_changes, changes};
+pub(crate) use difference::Before;
 pub use identity::{AdoptionIdentity, Identity, NetworkIdentity};
 pub use impact::{Impact, Scope};
 pub use plan::{ConfigError, Plan, Prune, Request, TestedAccess, plan};

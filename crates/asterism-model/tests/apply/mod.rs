@@ -1,6 +1,7 @@
 //! Tests the reply of `apply` to each command. The script language is in `asterism-testkit`.
 
 mod access;
+mod alarms;
 mod audit;
 mod config;
 mod gateway;

@@ -126,6 +126,18 @@ const COMMANDS: &[(&str, &str)] = &[
         r#"json {"issue_token":{"id":"cd","token":{"node":null,"expires":9000,"secret":"ef","used_by":null,"person":{"key_id":"ab","name":"bob","holder":{"caller":"viewer"},"starts":1000,"ends":9000}}}}"#,
     ),
     ("record_denied_details", r#"json {"record_denied":{"method":"Write","subject":"x1","details":"{}"}}"#),
+    (
+        "change_webhook",
+        r#"json {"change_webhook":{"name":"chat","receiver":{"secret":{"key":"00ff","sealed":"ab"},"is_text":true}}}"#,
+    ),
+    (
+        "record_alarms",
+        r#"json {"record_alarms":{"epoch":1,"number":1,"open":{"x":{"since":5,"is_critical":true,"fields":{"a":"b"}},"y":null},"quorum_returned":7,"events":[{"kind":"k","fields":{"a":"b"},"text":"t"}]}}"#,
+    ),
+    (
+        "record_delivery",
+        r#"json {"record_delivery":{"epoch":1,"webhook":"chat","through":99,"missed":0,"error":"e"}}"#,
+    ),
     ("use_token", r#"json {"use_token":{"id":"cd","attempt":"01","now":1000}}"#),
     (
         "record_history",
@@ -182,7 +194,7 @@ const STATES: [Kept; 18] = [
     Kept {
         file: "state_level_5.json",
         history: || model::World::of(SITES).state,
-        digest: "f0a36f9841e88b529da9f4d69383db694b524d451199bcb32881de660d4f9540",
+        digest: "83512b3de9edd64a18791dacd05e434e12e3f235dd802b5d6294d4b756e7d82c",
     },
     Kept {
         file: "state_observed.json",

@@ -164,6 +164,11 @@ pub const SITES: &str = r#"
     json {"adopt_topology":{"epoch":1,"based_on":13,"changes":{"58786561":{"vni":1,"stars":{},"pool_center":null}}}}
     update c tunnels=own
     delete d
+    json {"change_webhook":{"name":"chat","receiver":{"secret":{"key":"00ff","sealed":"ab"},"is_text":true}}}
+    json {"change_webhook":{"name":"chat","receiver":null}}
+    json {"change_webhook":{"name":"chat","receiver":{"secret":{"key":"00ff","sealed":"ab"},"is_text":true}}}
+    json {"record_alarms":{"epoch":1,"number":1,"open":{"x":{"since":5,"is_critical":true,"fields":{"a":"b"}},"y":null},"quorum_returned":7,"events":[{"kind":"k","fields":{"a":"b"},"text":"t"}]}}
+    json {"record_delivery":{"epoch":1,"webhook":"chat","through":99,"missed":0,"error":"e"}}
 "#;
 
 /// What level 2 enables.

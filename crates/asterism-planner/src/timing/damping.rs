@@ -34,7 +34,7 @@ impl FlapDamping {
     }
 
     /// Doubles the timeout for each earlier flap.
-    pub(crate) fn extend_timeout(&self, grace: Duration, at: Tick) -> Duration {
+    pub fn extend_timeout(&self, grace: Duration, at: Tick) -> Duration {
         doubled(grace, self.remembered(at).min(Self::MOST))
     }
 

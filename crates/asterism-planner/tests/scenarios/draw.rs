@@ -221,6 +221,8 @@ fn elections(state: &NetworkState, after: u64) -> Vec<String> {
             | EventKind::PoolLinkLossy { .. }
             | EventKind::PoolLinkReset { .. }
             | EventKind::CertificateRevoked { .. }
+            | EventKind::WebhookSet { .. }
+            | EventKind::WebhookRemoved { .. }
             | EventKind::TokenUsed { .. }
             | EventKind::PoolLeaving { .. } => others.push(event.kind.to_string()),
             EventKind::ClusterInitialised { .. }

@@ -1,0 +1,94 @@
+//! Records alarms and their delivery, and changes webhooks.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
+
+use super::Applied;
+use crate::{
+    Effect, EventKind, NetworkState, Refusal,
+    alarms::{AlarmReport, Alarms, Delivery, Webhook, WebhookChange},
+    event::MAX_EVENTS,
+    history::{MAX_BYTES, Recorded},
+};
+
+const MAX_WEBHOOKS: usize = 8;
+/// In a full list, one alarm may keep a twentieth of the events, and one kind of alarm a half.
+const SHARES: [(&str, usize); 2] = [("id", 20), ("alarm", 2)];
+
+impl NetworkState {
+    pub(super) fn record_alarms(&mut self, report: &AlarmReport) -> Applied {
+        self.require_epoch(report.epoch)?;
+        if self.alarms.reports.checked_add(1) != Some(report.number) {
+            return Ok(Effect::Done);
+        }
+        let Alarms { reports, open, quorum_returned, events } = &mut *self.alarms;
+        *reports = report.number;
+        *quorum_returned = report.quorum_returned.unwrap_or(*quorum_returned);
+        for (id, alarm) in &report.open {
+            match alarm {
+                Some(alarm) => open.insert(id.clone(), Arc::new(alarm.clone())),
+                None => open.remove(id),
+            };
+        }
+        for observation in report.events.iter().cloned() {
+            self.last_event = self.last_event.saturating_add(1);
+            events.push_back(Arc::new(Recorded { sequence: self.last_event, at: self.clock, observation }));
+        }
+        let mut bytes: usize = events.iter().map(|it| it.observation.bytes()).sum();
+        while events.len() > MAX_EVENTS || bytes > MAX_BYTES {
+            let Some(discarded) = events.remove(next_to_discard(events)) else { break };
+            bytes -= discarded.observation.bytes();
+            for webhook in self.webhooks.values_mut().filter(|it| it.delivered < discarded.sequence) {
+                webhook.missed = webhook.missed.saturating_add(1);
+            }
+        }
+        Ok(Effect::Done)
+    }
+
+    /// A new webhook gets only later events. One with a new URL keeps its queue.
+    pub(super) fn change_webhook(&mut self, WebhookChange { name, receiver }: &WebhookChange) -> Applied {
+        let known = self.webhooks.get(name);
+        if known.map(|it| &it.receiver) == receiver.as_ref() {
+            return Ok(Effect::Done);
+        }
+        if known.is_none() && self.webhooks.len() >= MAX_WEBHOOKS {
+            return Err(Refusal::TooMany { what: "webhooks".into(), limit: MAX_WEBHOOKS });
+        }
+        let (delivered, missed) = known.map_or((self.last_event, 0), |it| (it.delivered, it.missed));
+        if let Some(receiver) = receiver.clone() {
+            self.webhooks.insert(name.clone(), Webhook { receiver, delivered, missed, error: None });
+            self.record(EventKind::WebhookSet { webhook: name.clone() });
+        } else {
+            self.webhooks.remove(name);
+            self.record(EventKind::WebhookRemoved { webhook: name.clone() });
+        }
+        Ok(Effect::Done)
+    }
+
+    pub(super) fn record_delivery(&mut self, delivery: &Delivery) -> Applied {
+        self.require_epoch(delivery.epoch)?;
+        if let Some(webhook) = self.webhooks.get_mut(&delivery.webhook)
+            && webhook.delivered < delivery.through
+        {
+            webhook.error.clone_from(&delivery.error);
+            if delivery.error.is_none() {
+                webhook.delivered = delivery.through;
+                webhook.missed = webhook.missed.saturating_sub(delivery.missed);
+            }
+        }
+        Ok(Effect::Done)
+    }
+}
+
+/// The oldest event of those that exceed their share, so that flapping alarms displace only themselves.
+fn next_to_discard(events: &VecDeque<Arc<Recorded>>) -> usize {
+    let beyond_share = SHARES.into_iter().find_map(|(field, share)| {
+        let mut values = events.iter().map(|it| it.observation.fields.get(field));
+        let mut counts: BTreeMap<_, usize> = BTreeMap::new();
+        values.clone().for_each(|value| *counts.entry(value).or_default() += 1);
+        values.position(|value| counts.get(&value).is_some_and(|count| *count > events.len() / share))
+    });
+    beyond_share.unwrap_or(0)
+}

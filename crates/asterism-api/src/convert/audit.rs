@@ -19,7 +19,7 @@ pub fn list_audit(state: &NetworkState, request: &v1::ListAuditRequest) -> (Vec<
 }
 
 fn audit_entry(entry: &AuditEntry) -> v1::AuditEntry {
-    let AuditEntry { sequence, at, caller, operation, subject, details, result } = entry;
+    let AuditEntry { sequence, at, caller, operation, subject, details, difference, result } = entry;
     let Caller { name, role, from } = caller.clone();
     v1::AuditEntry {
         sequence: *sequence,
@@ -30,6 +30,7 @@ fn audit_entry(entry: &AuditEntry) -> v1::AuditEntry {
         operation: operation.clone(),
         subject: subject.clone(),
         details: details.clone(),
+        changes: difference.clone(),
         result: Some(match result {
             AuditResult::Applied { revision } => Outcome::Applied(*revision),
             AuditResult::Refused { reason } => Outcome::Refused(reason.clone()),

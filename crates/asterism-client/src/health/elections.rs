@@ -29,5 +29,8 @@ pub(super) fn examine(cluster: &v1::ClusterStatus) -> Option<Symptom> {
         return None;
     };
     let what = format!("the leader changed {changes} times in ten minutes: {cause}");
-    Some(Symptom::new(Check::Elections, Severity::Warning, "cluster", what).remedy(remedy))
+    Some(
+        Symptom::new(Check::Elections, "frequent_elections", Severity::Warning, "cluster", what)
+            .remedy(remedy),
+    )
 }

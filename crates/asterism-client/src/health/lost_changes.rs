@@ -6,7 +6,8 @@ use super::{Check, Severity, Symptom};
 use crate::view::time;
 
 pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
-    let symptom = |severity, what| Symptom::new(Check::LostChanges, severity, "cluster", what);
+    let symptom =
+        |severity, what| Symptom::new(Check::LostChanges, "lost_changes", severity, "cluster", what);
     let found = all(cluster).map(|lost| {
         let source = match lost.replicas.first() {
             Some(node) => format!(

@@ -53,7 +53,7 @@ fn disk(about: &str, vitals: &v1::Vitals) -> Option<Symptom> {
         bytes(disk.free_min_bytes)
     );
     let remedy = "free disk space there; a full disk stops the controller";
-    Some(Symptom::new(Check::Disk, severity, about, what).remedy(remedy))
+    Some(Symptom::new(Check::Disk, "disk_full", severity, about, what).remedy(remedy))
 }
 
 fn backups(about: &str, vitals: &v1::Vitals) -> Option<Symptom> {
@@ -64,7 +64,7 @@ fn backups(about: &str, vitals: &v1::Vitals) -> Option<Symptom> {
     };
     let what = format!("{last}: {}", backups.overdue);
     let remedy = "fix `snapshots.dir` in its configuration; until then, run `asterctl snapshot save`";
-    Some(Symptom::new(Check::Backups, Severity::Warning, about, what).remedy(remedy))
+    Some(Symptom::new(Check::Backups, "backup_overdue", Severity::Warning, about, what).remedy(remedy))
 }
 
 /// A comparison of the voters' clocks.
@@ -105,7 +105,7 @@ impl Clocks {
         let what =
             format!("its clock is {} {direction} {}{consequence}", Gap(ahead.unsigned_abs()), self.reference);
         Some(
-            Symptom::new(Check::Clock, severity, about, what)
+            Symptom::new(Check::Clock, "wrong_clock", severity, about, what)
                 .remedy("run chrony or another NTP client on every controller"),
         )
     }
@@ -122,7 +122,7 @@ fn replicated_clock(cluster: &v1::ClusterStatus) -> Option<Symptom> {
     }
     let what = format!("timestamps of events are {} ahead: a leader's clock was wrong", Gap(ahead));
     let remedy = "it is corrected within a minute once most clocks are right and the upgrade is finalized: `asterctl upgrade status`";
-    Some(Symptom::new(Check::Clock, Severity::Warning, "cluster", what).remedy(remedy))
+    Some(Symptom::new(Check::Clock, "wrong_clock", Severity::Warning, "cluster", what).remedy(remedy))
 }
 
 fn days_left(now_ms: u64, ends_ms: u64) -> i64 {
@@ -153,7 +153,7 @@ fn certificate(about: &str, now_ms: u64, certificate: &v1::CertificateEnd) -> Op
     let when = expiry_text(now_ms, certificate.ends_ms);
     let what = format!("the certificate `{}` {when}", certificate.key);
     let remedy = "run `asterctl pki extend`, or `asterctl pki renew` and copy the files; OPERATIONS: Certificates and roles";
-    Some(Symptom::new(Check::Certs, severity, about, what).remedy(remedy))
+    Some(Symptom::new(Check::Certs, "certificate_expires", severity, about, what).remedy(remedy))
 }
 
 /// Reports new certificate files that were not loaded, and keys that other users can read. [`certificate`]
@@ -161,10 +161,10 @@ fn certificate(about: &str, now_ms: u64, certificate: &v1::CertificateEnd) -> Op
 fn credential_files(about: &str, status: &v1::ReplicaStatus) -> Vec<Symptom> {
     let reported = status.vitals.as_ref().and_then(|vitals| vitals.credential_files.clone());
     let files = reported.unwrap_or_else(|| super::older_servers::credential_files(status));
-    let warning = |what| Symptom::new(Check::Certs, Severity::Warning, about, what);
+    let warning = |alarm, what| Symptom::new(Check::Certs, alarm, Severity::Warning, about, what);
     let remedy = "fix the file that the message names; the old ones stay in use";
-    let not_loaded = files.not_loaded.map(|what| warning(what).remedy(remedy));
-    files.exposed.into_iter().map(warning).chain(not_loaded).collect()
+    let not_loaded = files.not_loaded.map(|what| warning("certificate_not_loaded", what).remedy(remedy));
+    files.exposed.into_iter().map(|what| warning("key_exposed", what)).chain(not_loaded).collect()
 }
 
 /// `1.5 GiB`

@@ -11,5 +11,5 @@ pub(super) fn examine(facts: &Facts) -> Option<Symptom> {
         names.first()?
     );
     let what = format!("everyone who reaches their OVSDB over `tcp:` controls {}", first_names(&names, 3));
-    Some(Symptom::new(Check::Hosts, Severity::Note, "hosts", what).remedy(remedy))
+    Some(Symptom::new(Check::Hosts, "plain_tcp", Severity::Note, "hosts", what).remedy(remedy))
 }

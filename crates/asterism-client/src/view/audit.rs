@@ -19,6 +19,9 @@ pub struct AuditEntryView {
     pub subject: String,
     /// JSON as a string, truncated if it is long.
     pub details: String,
+    /// The old and new values of the configuration, such as `mtu 1450 -> 1400`.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub changes: String,
     /// `applied`, `refused` or `not_permitted`.
     pub result: String,
     /// The resulting revision, if the change was applied.
@@ -29,8 +32,18 @@ pub struct AuditEntryView {
 
 impl From<v1::AuditEntry> for AuditEntryView {
     fn from(entry: v1::AuditEntry) -> Self {
-        let v1::AuditEntry { sequence, at_ms, name: user, role, from, operation, subject, details, result } =
-            entry;
+        let v1::AuditEntry {
+            sequence,
+            at_ms,
+            name: user,
+            role,
+            from,
+            operation,
+            subject,
+            details,
+            changes,
+            result,
+        } = entry;
         let (result, revision, reason) = match result {
             Some(Outcome::Applied(revision)) => ("applied", Some(revision), None),
             Some(Outcome::Refused(reason)) => ("refused", None, Some(reason)),
@@ -38,7 +51,20 @@ impl From<v1::AuditEntry> for AuditEntryView {
             None => ("unknown", None, None),
         };
         let (at, result) = (time(at_ms), result.to_owned());
-        Self { sequence, at, user, role, from, operation, subject, details, result, revision, reason }
+        Self {
+            sequence,
+            at,
+            user,
+            role,
+            from,
+            operation,
+            subject,
+            details,
+            changes,
+            result,
+            revision,
+            reason,
+        }
     }
 }
 
@@ -46,7 +72,8 @@ impl AuditEntryView {
     fn outcome(&self) -> String {
         match (&self.reason, self.revision) {
             (Some(reason), _) => format!("refused: {reason}"),
-            (None, Some(revision)) => format!("applied, revision {revision}"),
+            (None, Some(revision)) if self.changes.is_empty() => format!("applied, revision {revision}"),
+            (None, Some(revision)) => format!("applied, revision {revision}: {}", self.changes),
             (None, None) => self.result.replace('_', " "),
         }
     }

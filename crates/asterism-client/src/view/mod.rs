@@ -44,6 +44,7 @@ pub mod upgrade;
 pub mod verification;
 pub mod vif_map;
 pub mod vm;
+pub mod webhook;
 
 use std::time::{Duration, UNIX_EPOCH};
 

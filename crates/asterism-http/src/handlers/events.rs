@@ -77,18 +77,12 @@ pub async fn events(
     WantsStream(wants_stream): WantsStream,
 ) -> Result<Events> {
     // Past events are read before the response starts, so that a failure gets its status code.
-    let mut request = v1::WatchEventsRequest { consistency, after: last.unwrap_or(after), follow: false };
-    // After a restore, the client's last event may not exist. A stale replica may just lack it yet.
-    if let Some(after) = last.and_then(|last| last.checked_sub(1))
-        && request.consistency() != v1::Consistency::Stale
-        && client.follow(v1::WatchEventsRequest { after, ..request }).await?.next().await?.is_none()
-    {
-        request.after = 0;
-    }
+    let mut request =
+        v1::WatchEventsRequest { consistency, after: last.unwrap_or(after), ..Default::default() };
     let mut stream = client.follow(request).await?;
     let mut past = Vec::new();
     while let Some(event) = stream.next().await? {
-        request.after = event.sequence;
+        (request.after, request.after_at_ms) = (event.sequence, event.at_ms);
         past.push(event);
     }
     if !wants_stream {

@@ -92,7 +92,7 @@ impl<T: Transport> Participant<T> {
     }
 }
 
-fn contact<T: Transport>(metrics: &RaftMetrics<TypesOf<T>>) -> Contact<InstantOf<T>> {
+pub(super) fn contact<T: Transport>(metrics: &RaftMetrics<TypesOf<T>>) -> Contact<InstantOf<T>> {
     let is_own_majority = metrics.state.is_leader() && metrics.membership_config.voter_ids().eq([metrics.id]);
     let last = metrics.last_leader_contact.or(metrics.last_quorum_acked).map(|at| *at);
     let last = if is_own_majority { Some(InstantOf::<T>::now()) } else { last };

@@ -36,6 +36,7 @@ impl<T: Transport> Participant<T> {
             snapshot: metrics.snapshot.map(|id| id.index),
             purged: metrics.purged.map(|id| id.index),
             members: members.collect(),
+            last_contact: super::elections::contact::<T>(&metrics).last.map(|at| at.elapsed()),
             last_quorum_ack: metrics.last_quorum_acked.map(|at| at.elapsed()),
         }
     }

@@ -77,6 +77,8 @@ pub struct Status {
     pub members: Vec<MemberStatus>,
     /// On the leader: the age of the last heartbeat that a majority answered.
     pub last_quorum_ack: Option<Duration>,
+    /// The age of the last message from a leader; on the leader, of the last answer from a majority.
+    pub last_contact: Option<Duration>,
 }
 
 impl Status {

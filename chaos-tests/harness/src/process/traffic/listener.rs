@@ -20,8 +20,12 @@ pub(super) async fn listen(mut client: Client, record: Arc<Record>, ending: Endi
     // The last event received.
     let mut last = 0;
     while !ending.is_requested() {
-        let request =
-            WatchEventsRequest { consistency: Consistency::Stale.into(), after: last, follow: true };
+        let request = WatchEventsRequest {
+            consistency: Consistency::Stale.into(),
+            after: last,
+            follow: true,
+            after_at_ms: 0,
+        };
         let Ok(mut events) = client.follow(request).await else {
             sleep(EACH).await;
             continue;

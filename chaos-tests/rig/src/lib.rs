@@ -12,6 +12,7 @@ pub mod pool;
 pub mod ports;
 mod queries;
 mod relay;
+mod webhook;
 
 use std::{fmt::Display, time::Duration};
 
@@ -20,6 +21,7 @@ use tokio::time::{Instant, sleep};
 
 pub use cluster::{Cluster, client};
 pub use relay::{Fault, Relay};
+pub use webhook::Receiver;
 
 /// Longer than anything takes on a busy machine. It ends a test that would wait for ever.
 pub const TIMEOUT: Duration = Duration::from_secs(60);

@@ -10,6 +10,7 @@ pub mod access;
 pub mod addresses;
 pub mod admin;
 pub mod agreement;
+mod alarms;
 pub mod backups;
 mod bfd_secret;
 mod busy;
@@ -43,6 +44,7 @@ pub mod timekeeping;
 pub mod traces;
 pub mod tunnel_keys;
 pub mod vitals;
+mod webhooks;
 
 use std::{sync::Arc, time::Duration};
 

@@ -199,7 +199,9 @@ pub async fn serve(
             _ = async { tokio::join!(serving, measuring, scraping) } => {}
             () = following => {}
             () = reporting => {}
+            () = log_panics(&mut alarms) => {}
         }
+        alarms.shutdown().await;
     };
     Ok(Serving { server, agreement, scout })
 }

@@ -4,6 +4,7 @@
 //! request if another replica answers it, and `service` calls the responsible part. Changes and linearizable
 //! reads go to the leader, since it also knows what is on the hosts.
 
+mod alarms;
 mod bootstrap;
 mod certificates;
 mod configure;
@@ -25,6 +26,7 @@ mod service;
 mod snapshot;
 mod stream;
 mod upgrade;
+mod webhooks;
 mod whatif;
 mod write;
 
@@ -39,13 +41,14 @@ use self::{
     bootstrap::Bootstrap, certificates::Certificates, configure::Configurator, events::Events,
     health::Health, losses::Losses, members::Members, pools::XapiPools, progress::ProgressTracker,
     propose::Proposer, read::Reader, receipts::receipts, rotation::KeyRotation, router::Router,
-    snapshot::Snapshots, upgrade::Upgrades, whatif::Forecaster, write::Writer,
+    snapshot::Snapshots, upgrade::Upgrades, webhooks::Webhooks, whatif::Forecaster, write::Writer,
 };
 use crate::{
     Config, consensus::Consensus, credentials::CredentialState, leader::LeaderWatch, metrics::Metrics,
-    peers::PeerClients, reach::Checker, status::Statuses, traces::Traces,
+    peers::PeerClients, reach::Checker, status::Statuses, traces::Traces, webhooks::Courier,
 };
 
+pub use alarms::AlarmRecorder;
 pub use receipts::ReceiptTimer;
 
 type Answer<T> = Result<Response<T>, Status>;
@@ -61,6 +64,7 @@ pub struct Handles {
     pub metrics: Metrics,
     pub traces: Traces,
     pub checker: Checker,
+    pub courier: Courier,
     pub stopped: watch::Receiver<bool>,
 }
 
@@ -84,14 +88,25 @@ pub struct AdminService {
     upgrades: Upgrades,
     key_rotation: KeyRotation,
     snapshots: Snapshots,
+    webhooks: Webhooks,
     losses: Losses,
 }
 
 impl AdminService {
-    /// Creates the service, and the task that measures how long its changes take.
-    pub fn new(config: &Config, handles: Handles) -> (Self, ReceiptTimer) {
-        let Handles { consensus, statuses, peers, view, credentials, metrics, traces, checker, stopped } =
-            handles;
+    /// Creates the service, and the tasks that measure how long its changes take and that record alarms.
+    pub fn new(config: &Config, handles: Handles) -> (Self, ReceiptTimer, AlarmRecorder) {
+        let Handles {
+            consensus,
+            statuses,
+            peers,
+            view,
+            credentials,
+            metrics,
+            traces,
+            checker,
+            courier,
+            stopped,
+        } = handles;
         let Consensus { node, replica, clock, .. } = consensus.clone();
         let Config { cluster, pools, .. } = config;
         let timeouts = config.settings.timeouts;
@@ -121,6 +136,13 @@ impl AdminService {
             gateway_lock: Default::default(),
         };
         let upgrades = Upgrades::new(consensus.clone(), proposer.clone(), statuses.clone());
+        let health = Health::new(consensus.clone(), statuses.clone());
+        let alarms = AlarmRecorder {
+            consensus: consensus.clone(),
+            health: health.clone(),
+            reader: reader.clone(),
+            view: view.clone(),
+        };
         let service = Self {
             router: Router::new(node, replica.clone(), peers.clone()),
             forecaster: Forecaster::new(consensus.clone(), reader.clone(), view.clone(), delays),
@@ -146,7 +168,8 @@ impl AdminService {
                 statuses: statuses.clone(),
                 files: config.files.clone(),
             },
-            health: Health::new(consensus.clone(), statuses.clone()),
+            health,
+            webhooks: Webhooks { proposer: proposer.clone(), courier },
             members: Members::new(cluster.clone(), consensus.clone(), proposer.clone(), statuses.clone()),
             key_rotation: KeyRotation::new(consensus.clone(), proposer.clone(), statuses, credentials),
             snapshots: Snapshots::new(consensus.clone(), proposer.clone()),
@@ -159,6 +182,6 @@ impl AdminService {
             upgrades,
             checker,
         };
-        (service, timer)
+        (service, timer, alarms)
     }
 }

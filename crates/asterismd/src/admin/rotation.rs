@@ -114,6 +114,7 @@ fn describe(state: &NetworkState, owner: SecretOwner) -> String {
             let name = pool.map(|pool| pool.name.to_string()).unwrap_or_default();
             format!("the password of pool {name}")
         }
+        SecretOwner::Webhook => "the URL of a webhook".into(),
         SecretOwner::Tunnels => "the secret of encrypted networks".into(),
     }
 }

@@ -5,7 +5,7 @@ use asterism_model::FeatureLevel;
 use asterism_raft::{Replica, Role};
 use tokio::sync::watch;
 
-use super::{Digests, RECENT_LEADERS};
+use super::{Digests, RECENT_LEADERS, isolation::Isolation};
 use crate::{
     access::SeenCallers,
     clock::Clock,
@@ -25,6 +25,7 @@ pub struct LocalStatus {
     pub vitals: Vitals,
     pub callers: SeenCallers,
     pub digests: Digests,
+    pub isolation: watch::Receiver<Isolation>,
     pub reach: watch::Receiver<v1::Reach>,
 }
 
@@ -110,6 +111,7 @@ impl LocalStatus {
                 not_loaded: standing.not_loaded(),
             }),
             reach: Some(self.reach.borrow().clone()),
+            isolation: Some(self.isolation.borrow().to_proto(&self.clock)),
             now_ms: now.0,
             disk: self.vitals.disk().map(|disk| v1::Disk {
                 size_bytes: disk.size,

@@ -1,6 +1,7 @@
 //! Collects the status of this replica and of the other members, and compares their clocks.
 
 mod digests;
+pub mod isolation;
 pub mod levels;
 mod local;
 

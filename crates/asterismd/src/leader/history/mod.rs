@@ -89,7 +89,7 @@ impl Historian {
         }
         let mut report = Report::default();
         self.add_outages(&state, view, &mut report);
-        self.add_vm_events(view, &mut report);
+        self.add_vm_events(&state, view, &mut report);
         (report != Report::default()).then(|| Report { number: state.history().reports + 1, ..report })
     }
 
@@ -118,10 +118,12 @@ impl Historian {
         }
     }
 
-    fn add_vm_events(&mut self, view: &LeadingView, report: &mut Report) {
+    fn add_vm_events(&mut self, state: &NetworkState, view: &LeadingView, report: &mut Report) {
         let (directory, after, mut total) = (LazyCell::new(|| view.vm_directory()), self.last_vm_event, 0);
         for event in view.vms.events.iter().filter(|event| event.sequence > after) {
-            let v1::Event { sequence, kind, fields, text, .. } = event.to_proto(&directory);
+            let v1::Event { sequence, kind, mut fields, text, .. } = event.to_proto(&directory);
+            let network = fields.get("network").and_then(|name| state.network_named(&name.parse().ok()?));
+            fields.extend(network.map(|network| ("network_id".into(), network.id.0.to_string())));
             let observation = Observation { kind, fields, text };
             let size = bytes(&observation);
             (self.last_vm_event, total) = (sequence, total + size);

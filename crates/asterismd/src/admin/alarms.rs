@@ -1,0 +1,106 @@
+//! While this replica leads, runs the checks of `asterctl doctor` and records their alarms.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use asterism_api::v1;
+use asterism_client::health::{Facts, LeaderFacts};
+use asterism_model::{FeatureLevel, NetworkState, Operation, Reply, alarms::AlarmReport};
+use asterism_planner::vms::{VmPort, last_ports};
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{debug, info};
+
+use super::{health::Health, read::Reader};
+use crate::{
+    alarms::{Look, Tracker, Vm, next_report},
+    busy::run_blocking,
+    consensus::Consensus,
+    leader::{LeaderWatch, LeadingView},
+};
+
+/// The precision of the recorded times. Also the longest wait for a leader that is repairing something.
+const INTERVAL: Duration = Duration::from_secs(2);
+/// In a large cluster, the pauses grow so that the checks use one part in this many of a thread.
+const SHARE: u32 = 20;
+const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+/// Hosts and pools supply names of any length.
+const MAX_NAME: usize = 64;
+
+pub struct AlarmRecorder {
+    pub(super) consensus: Consensus,
+    pub(super) health: Health,
+    pub(super) reader: Reader,
+    pub(super) view: LeaderWatch,
+}
+
+impl AlarmRecorder {
+    pub async fn run(mut self) {
+        let (mut tracker, mut tracked, mut pause) = (Tracker::default(), None, INTERVAL);
+        loop {
+            sleep(pause).await;
+            let rest = self.view.wait_for(|it| it.leading.as_ref().is_none_or(|it| it.is_at_rest));
+            drop(timeout(INTERVAL, rest).await);
+            let epoch = self.working_epoch();
+            if epoch != tracked {
+                (tracker, tracked, pause) = (Tracker::default(), epoch, INTERVAL);
+            }
+            let Some(epoch) = epoch else { continue };
+            let cluster = self.health.cluster_status(false).await;
+            let start = Instant::now();
+            let report = run_blocking(|| self.look(&mut tracker, epoch, cluster));
+            pause = (start.elapsed() * SHARE).clamp(INTERVAL, LONGEST_PAUSE);
+            if let Some(report) = report {
+                self.commit(report).await;
+            }
+        }
+    }
+
+    /// `None` unless this replica could commit a report.
+    fn working_epoch(&self) -> Option<u64> {
+        let epoch = self.view.borrow().leading.as_ref()?.epoch;
+        let has_quorum = self.consensus.status().last_contact? < self.consensus.replica.timeouts().failover();
+        (has_quorum && self.consensus.state().level() >= FeatureLevel::ALARMS).then_some(epoch)
+    }
+
+    fn look(&self, tracker: &mut Tracker, epoch: u64, cluster: v1::ClusterStatus) -> Option<AlarmReport> {
+        let Consensus { replica, clock, .. } = &self.consensus;
+        let (view, shown) = (replica.read_stale(), self.view.borrow().clone());
+        let leading = shown.leading.as_ref().filter(|it| it.epoch == epoch && view.state.epoch() == epoch)?;
+        let facts = Facts {
+            cluster,
+            pools: self.reader.pools(&view, &Default::default()).ok()?.pools,
+            hosts: self.reader.hosts(&view, &Default::default()).ok()?.hosts,
+            seen: Ok(LeaderFacts {
+                verification: self.reader.verification(&view, &Default::default()).ok()?,
+            }),
+            // No alarm depends on these.
+            networks: Vec::new(),
+            topologies: Vec::new(),
+            own: None,
+        };
+        let look = Look { state: &view.state, facts: &facts, now: clock.tick(), wall: clock.wall() };
+        next_report(tracker, &look, || vms(&view.state, leading))
+    }
+
+    async fn commit(&self, report: AlarmReport) {
+        let events = report.events.clone();
+        match self.consensus.propose(Operation::RecordAlarms(report.into())).await.map(|it| it.reply) {
+            Ok(Reply::Applied { .. }) => events.iter().for_each(|it| info!(what = it.text, "alarm event")),
+            outcome => debug!(?outcome, "alarms not recorded yet"),
+        }
+    }
+}
+
+/// With the last known VMs of hosts that do not answer.
+fn vms(state: &NetworkState, leading: &LeadingView) -> Vec<Vm> {
+    let directory = leading.vm_directory();
+    let outages =
+        BTreeMap::from_iter(state.history().outages.iter().filter_map(|it| Some((it.fault.host()?, &**it))));
+    let ports = leading.lanes.iter().flat_map(|lane| last_ports(lane, outages.get(&lane.host).copied()));
+    let vms = ports.filter(VmPort::has_device).map(|it| Vm {
+        name: format!("{:.MAX_NAME$}", directory.name(&it.guest.vm).unwrap_or(it.owner().1)),
+        network: state.network_label(it.network),
+        host: state.host_label(it.host),
+        port: it.port.into(),
+    });
+    vms.collect()
+}

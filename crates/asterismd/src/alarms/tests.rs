@@ -1,0 +1,214 @@
+//! Facts over time, and the events that they leave in a real state.
+
+use asterism_api::v1::{
+    self,
+    problem::{Kind, Severity},
+    replica::Status,
+};
+use asterism_client::health::fixture::{NOW_MS, healthy};
+use asterism_model::{Operation, history::Observation};
+use asterism_testkit::model::{World, script};
+
+use super::{present::MAX_OF_KIND, *};
+
+struct Leader {
+    state: NetworkState,
+    facts: Facts,
+    tracker: Tracker,
+    now: Tick,
+}
+
+impl Leader {
+    fn new() -> Self {
+        let script = "@1000 init lab\nclaim c1\nlevel 5\npool p1\nhost p1/a 10.0.0.1\nnetwork blue p1";
+        Self { state: World::of(script).state, facts: healthy(), tracker: Tracker::default(), now: Tick(0) }
+    }
+
+    fn apply(&mut self, line: &str) {
+        self.state.apply(&script::parse(line, &self.state));
+    }
+
+    /// Looks every two seconds, and returns the new events.
+    fn run(&mut self, seconds: u64, problems: &[v1::Problem]) -> Vec<Observation> {
+        self.facts.seen.as_mut().unwrap().verification.problems = problems.into();
+        let mut events = Vec::new();
+        for _ in 0..seconds / 2 {
+            let look = Look {
+                state: &self.state,
+                facts: &self.facts,
+                now: self.now,
+                wall: Timestamp(NOW_MS + self.now.0),
+            };
+            if let Some(report) = next_report(&mut self.tracker, &look, vms) {
+                events.extend(report.events.clone());
+                self.state = self.state.after(&Operation::RecordAlarms(report.into())).unwrap();
+            }
+            self.now.0 += 2000;
+        }
+        events
+    }
+
+    fn texts(&mut self, seconds: u64, problems: &[v1::Problem]) -> String {
+        Vec::from_iter(self.run(seconds, problems).into_iter().map(|it| it.text)).join("\n")
+    }
+}
+
+fn vms() -> Vec<Vm> {
+    let all = [("web", "blue", "p1/a"), ("db", "blue", "p1/b"), ("mail", "red", "p1/a")];
+    all.map(|(name, network, host)| Vm {
+        name: name.into(),
+        network: network.into(),
+        host: host.into(),
+        port: name.into(),
+    })
+    .into()
+}
+
+fn broken(kind: Kind) -> v1::Problem {
+    v1::Problem {
+        kind: kind.into(),
+        severity: Severity::Broken.into(),
+        network: (kind != Kind::Unreachable).then(|| "blue".into()),
+        host: Some("p1/a".into()),
+        text: "fault".into(),
+        ..Default::default()
+    }
+}
+
+fn status(cluster: &mut v1::ClusterStatus, node: usize) -> &mut v1::ReplicaStatus {
+    let Some(Status::Reachable(status)) = &mut cluster.replicas[node - 1].status else { unreachable!() };
+    status
+}
+
+fn vitals(cluster: &mut v1::ClusterStatus, node: usize) -> &mut v1::Vitals {
+    status(cluster, node).vitals.as_mut().unwrap()
+}
+
+/// The fault lasts for 20 s, under two leaders.
+fn check_start_and_end(mut leader: Leader, problems: &[v1::Problem], kind: &str) {
+    let mut events = leader.run(10, problems);
+    leader.tracker = Tracker::default();
+    events.extend(leader.run(10, problems));
+    leader.facts = healthy();
+    events.extend(leader.run(10, &[]));
+    events.retain(|event| event.fields["alarm"] == kind);
+    let [began, ended] = &events[..] else { panic!("{kind}: {events:?}") };
+    assert_eq!([&began.kind, &ended.kind, &ended.fields["seconds"]], ["alarm_began", "alarm_ended", "20"]);
+    assert!(began.fields["id"] == ended.fields["id"] && leader.state.alarms().open.is_empty());
+}
+
+#[test]
+fn each_kind_of_problem_has_one_start_and_one_end() {
+    for kind in (1..100).filter_map(|number| Kind::try_from(number).ok()) {
+        let problem = v1::Problem { ports: vec!["web".into()], ..broken(kind) };
+        check_start_and_end(Leader::new(), &[problem], &kind.as_str_name()["KIND_".len()..].to_lowercase());
+    }
+}
+
+/// Tests with processes cause the other faults of controllers.
+#[test]
+fn faults_of_controllers_have_one_start_and_one_end() {
+    type Fault = fn(&mut v1::ClusterStatus);
+    let faults: [(&str, Fault); 7] = [
+        ("frequent_elections", |it| it.recent_leaders = 10),
+        ("wrong_clock", |it| it.replicas[1].clock_ahead_ms = Some(900)),
+        ("controller_refused", |it| it.replicas[1].refused = "it lost data".into()),
+        ("controller_behind", |it| status(it, 2).lag = Some(5000)),
+        ("controller_copied", |it| status(it, 1).duplicates = vec![2]),
+        ("states_differ", |it| status(it, 2).digest = "bb".into()),
+        ("lost_changes", |it| status(it, 1).lost_changes = Some(Default::default())),
+    ];
+    for (kind, fault) in faults {
+        let mut leader = Leader::new();
+        fault(&mut leader.facts.cluster);
+        check_start_and_end(leader, &[], kind);
+    }
+}
+
+#[test]
+fn an_alarm_outlasts_its_text_its_severity_and_the_name_of_its_network() {
+    let (mut leader, mut problem) = (Leader::new(), broken(Kind::Gateway));
+    assert_eq!(leader.texts(4, &[problem.clone()]) + &leader.texts(10, &[]), "");
+    assert_eq!(
+        leader.texts(10, &[problem.clone()]),
+        "critical: network blue: fault; affected VMs: db (blue), web (blue)"
+    );
+    leader.apply("rename blue azure");
+    (problem.network, problem.text) = (Some("azure".into()), "other".into());
+    assert_eq!(leader.texts(100, &[problem.clone()]), "");
+    problem.set_severity(Severity::Degraded);
+    assert_eq!(leader.texts(10, &[problem]), "now warning: network azure: other");
+    assert_eq!(leader.texts(20, &[]), "resolved after 2m: network azure: other");
+}
+
+#[test]
+fn an_alarm_of_shared_tunnels_outlasts_the_network_that_it_names() {
+    let mut leader = Leader::new();
+    ["update blue tunnels=shared", "network red p1 tunnels=shared"]
+        .into_iter()
+        .for_each(|it| leader.apply(it));
+    let began = leader.run(10, &[v1::Problem { shared_with: vec!["red".into()], ..broken(Kind::CutOff) }]);
+    assert_eq!(began[0].fields["vms"], "mail (red), web (blue)");
+    leader.apply("delete blue");
+    assert_eq!(leader.texts(60, &[v1::Problem { network: Some("red".into()), ..broken(Kind::CutOff) }]), "");
+}
+
+#[test]
+fn an_alarm_does_not_end_while_nobody_could_see_it() {
+    let mut leader = Leader::new();
+    vitals(&mut leader.facts.cluster, 3).disk.as_mut().unwrap().free_bytes = 0;
+    assert_eq!(leader.run(10, &[broken(Kind::Drift), broken(Kind::CutOff)]).len(), 3);
+    (leader.tracker, leader.facts) = (Tracker::default(), healthy());
+    assert_eq!(leader.texts(16, &[]), "");
+    leader.facts.cluster.replicas[2].status = Some(Status::Unreachable("refused".into()));
+    assert!(leader.run(100, &[broken(Kind::Unreachable)]).iter().all(|it| it.kind == "alarm_began"));
+    leader.facts = healthy();
+    assert_eq!(leader.run(10, &[]).len(), 6);
+}
+
+#[test]
+fn a_flapping_alarm_becomes_one() {
+    let mut leader = Leader::new();
+    let flaps = (0..100).map(|_| leader.run(10, &[broken(Kind::LinkDown)]).len() + leader.run(10, &[]).len());
+    assert!((3..25).contains(&flaps.sum::<usize>()));
+    leader.run(140, &[]);
+    assert!(leader.state.alarms().open.is_empty());
+}
+
+#[test]
+fn many_alarms_of_one_kind_leave_room_for_another() {
+    let many = (0..500).map(|host| v1::Problem { host: Some(format!("p1/h{host}")), ..broken(Kind::Dead) });
+    let events = Leader::new().run(20, &Vec::from_iter(many.chain([broken(Kind::Gateway)])));
+    assert_eq!(events.len(), MAX_OF_KIND + 2);
+    assert!(events[MAX_OF_KIND].text.ends_with("(and 449 more)"));
+}
+
+#[test]
+fn a_quorum_counts_as_lost_only_if_no_majority_worked() {
+    // In seconds before now.
+    let cut = |since: u64, until: u64| v1::Isolation {
+        since_ms: NOW_MS - since * 1000,
+        until_ms: Some(NOW_MS - until * 1000),
+        ..Default::default()
+    };
+    let started = |since, until| v1::Isolation { is_since_start: true, ..cut(since, until) };
+    let (calm, led) = (started(9000, 8999), v1::Isolation { led_epoch: Some(1), ..cut(30, 2) });
+    for (case, voters, claimed, seconds) in [
+        ("one was cut off", [cut(30, 2), calm, calm], 2, None),
+        ("the leader was replaced", [led, calm, calm], 29, None),
+        ("a rolling restart", [started(30, 29), started(20, 19), started(3, 2)], 2, None),
+        ("two restarted quickly", [calm, started(3, 2), started(3, 2)], 2, None),
+        ("two were down", [cut(30, 2), started(3, 2), started(1, 0)], 2, Some("28")),
+        ("one after the other was cut off", [cut(600, 2), cut(20, 2), cut(20, 1)], 2, Some("18")),
+        ("only the leader noticed", [led, calm, calm], 2, Some("28")),
+        ("all were down", [started(12, 2), started(3, 2), started(1, 0)], 2, Some("10")),
+    ] {
+        let mut leader = Leader::new();
+        leader.apply(&format!("@{} claim c2", NOW_MS - claimed * 1000));
+        for (isolation, node) in voters.into_iter().zip(1..) {
+            vitals(&mut leader.facts.cluster, node).isolation = Some(isolation);
+        }
+        let ends = leader.run(20, &[]).into_iter().filter_map(|mut event| event.fields.remove("seconds"));
+        assert_eq!(Vec::from_iter(ends), Vec::from_iter(seconds), "{case}");
+    }
+}

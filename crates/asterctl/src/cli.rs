@@ -27,6 +27,7 @@ use crate::{
         verify::Verify,
         vm,
         web::Web,
+        webhook,
         whatif::WhatIf,
     },
     connection::ConnectionArgs,
@@ -126,6 +127,9 @@ pub enum Noun {
     Whatif(WhatIf),
     Events(Events),
     Audit(Audit),
+    /// Post alarms to Slack, Mattermost, ntfy or a program
+    #[command(subcommand, alias = "webhooks")]
+    Webhook(webhook::Verb),
     Proxy(ServeProxy),
     Completions(Completions),
     Manual(Manual),

@@ -20,6 +20,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
             "whatif",
             "events",
             "audit",
+            "webhook",
             "support-bundle",
         ],
     ),

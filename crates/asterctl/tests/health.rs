@@ -30,7 +30,7 @@ test!(checks_end_with_the_code_of_the_worst, |setup| {
         1 note
         $ check weather
         ! error: invalid value 'weather' for '<CHECK>...'
-        !   [possible values: quorum-critical, elections, digest, lost-changes, certs, clock, disk, backups, hosts, pools, networks, all]
+        !   [possible values: quorum-critical, elections, digest, lost-changes, certs, clock, disk, backups, hosts, pools, networks, webhooks, all]
         !
         ! For more information, try '--help'.
         exit 2

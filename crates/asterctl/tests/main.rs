@@ -15,6 +15,7 @@ macro_rules! test {
     };
 }
 
+mod alarms;
 mod certificates;
 mod changes;
 mod contexts;

@@ -12,6 +12,7 @@ const FEW_ALARMS = 5;
 const FEW_EVENTS = 6;
 const FEW_NETWORKS = 3;
 const EVENT_STATES = {
+  alarm_ended: ["ok", "over"],
   host_lost: ["critical", "lost"],
   host_returned: ["ok", "back"],
   host_silent: ["warning", "silent"],
@@ -60,10 +61,19 @@ function subject(about) {
   return kind ? h("a", { href: kind === "controller" ? href("replicas", "") : href(`${kind}s`, name) }, about) : about;
 }
 
-/** A filter for the events of a network and of the tunnels that it shares. Without a name, all pass. */
+/** A filter for the events of a network, of the tunnels that it shares, and of its pools. Without a name, all pass. */
 export function eventsOf(network) {
-  const sharing = readStatus().data?.networks.find((it) => it.name === network)?.sharing;
-  return ({ fields }) => !network || fields.network === network || Number(fields.tunnels_id) === sharing?.tunnels_id;
+  const { sharing, pools = {} } = readStatus().data?.networks.find((it) => it.name === network) ?? {};
+  const isOutageInPools = (fields) => {
+    const places = [fields.pool, fields.host, fields.peer].filter(Boolean);
+    const isInside = places.length > 0 && places.every((place) => Object.hasOwn(pools, place.split("/")[0]));
+    return Boolean(fields.since) && !fields.network && isInside;
+  };
+  return ({ fields }) =>
+    !network ||
+    [fields.network, fields.renamed_to].includes(network) ||
+    Number(fields.tunnels_id) === sharing?.tunnels_id ||
+    isOutageInPools(fields);
 }
 
 /** The newest events of a network, or of the cluster. */
@@ -82,10 +92,11 @@ export function eventText({ event, text, fields }) {
   const link = (word) => {
     if (word === "->") return h("span.unbroken", word);
     if (hosts.has(word)) return hostLink(word);
-    return word === fields?.network ? networkLink(word) : word;
+    return word === fields?.network && !fields.renamed_to ? networkLink(word) : word;
   };
   const parts = prose(text).map((part) => (typeof part === "string" ? part.split(/([\s,:;()]+)/).map(link) : part));
-  return h("p", EVENT_STATES[event] && [badge(EVENT_STATES[event]), " "], parts);
+  const state = EVENT_STATES[event] ?? (fields?.alarm && [fields.severity, "alarm"]);
+  return h("p", state && [badge(state), " "], parts);
 }
 
 export function eventList(events) {

@@ -9,7 +9,7 @@ const BACKOFF = 4;
 const MAX_PAUSE_MS = 10_000;
 const KEEP_UNUSED_MS = 30_000;
 const OVERDUE_MS = 3000;
-const MAX_EVENTS = 3000;
+const MAX_EVENTS = 4000;
 
 const resources = new Map();
 const used = new Set();
@@ -54,7 +54,7 @@ const get = async (path, query) => (await request({ path, query })).data;
 async function loadStatus() {
   const status = await get("status");
   for (const alarm of status.alarms) alarm.about = alarm.about.replace(/^replica /, "controller ");
-  const silent = status.alarms.filter((it) => it.check === "quorum-critical" && it.what.startsWith("does not answer"));
+  const silent = status.alarms.filter((it) => it.alarm === "controller_down");
   const isLeaderless = Boolean(status.stale);
   const unchecked = status.alarms.filter((it) => isLeaderless && it.severity === "unknown");
   const quorum = status.alarms.find((it) => it.check === "quorum-critical" && it.about === "cluster");

@@ -17,9 +17,9 @@ use crate::{
 
 /// List what happened, oldest first.
 ///
-/// Events are outages of hosts and links with their duration and their VMs, VMs that appeared, moved or
-/// disappeared, elections with their causes, and changes. The cluster keeps the last 1000 about outages, 1000
-/// about VMs, and 1000 others. With --output json each line is one document.
+/// Events are alarms and outages with their duration and their VMs, VMs that appeared, moved or disappeared,
+/// elections with their causes, and changes. The cluster keeps the last 1000 each about alarms, outages, VMs
+/// and the rest. With --output json each line is one document.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -54,36 +54,53 @@ pub struct Events {
 
 impl Events {
     pub async fn run(self, context: &mut Context) -> Result<()> {
-        let request = v1::WatchEventsRequest {
-            consistency: self.read.consistency.to_proto(),
-            after: self.after,
-            follow: self.follow,
-        };
-        let mut client = context.client.clone();
-        let (mut record, since_ms) = (self.look_up(&mut client).await?, self.since.map_or(0, ms_before));
-        let mut expected = self.after + 1;
-        let mut events = context.client.follow(request).await?;
+        let consistency = self.read.consistency.to_proto();
+        let mut request = v1::WatchEventsRequest { consistency, after: self.after, ..Default::default() };
+        let mut record = self.look_up(&mut context.client).await?;
+        let since_ms = self.since.map_or(0, ms_before);
+        self.print(&mut context.client, &mut request, &mut record, since_ms).await?;
+        if self.follow {
+            request.follow = true;
+            self.print(&mut context.client, &mut request, &mut record, since_ms).await?;
+        }
+        Ok(())
+    }
+
+    /// Advances the request past each event.
+    async fn print(
+        &self,
+        client: &mut Client,
+        request: &mut v1::WatchEventsRequest,
+        record: &mut v1::Network,
+        since_ms: u64,
+    ) -> Result<()> {
+        let (mut lookups, mut complete_from) = (client.clone(), None);
+        let mut events = client.follow(*request).await?;
         while let Some(event) = events.next().await? {
-            if event.sequence > expected && self.after > 0 {
-                output::notice(&format!(
-                    "warning: events {expected} to {} are no longer kept",
-                    event.sequence - 1
-                ));
+            match gap(request.after, &event) {
+                Some(gap) if request.follow || self.after > 0 => output::notice(&format!("warning: {gap}")),
+                // A full history has many gaps.
+                Some(_) if event.at_ms >= since_ms => complete_from = Some(event.sequence),
+                Some(_) | None => {}
             }
-            expected = event.sequence.saturating_add(1);
-            if self.follow
+            (request.after, request.after_at_ms) = (event.sequence, event.at_ms);
+            if request.follow
                 && event.kind.starts_with("network_")
                 && self.network.as_ref().is_some_and(|it| names(&event, it))
+                && let Ok(changed) = self.record(&mut lookups).await
             {
                 // It may have moved to other tunnels.
-                record = self.record(&mut client).await.unwrap_or(record);
+                *record = changed;
             }
             if event.at_ms >= since_ms
                 && self.host.as_ref().is_none_or(|host| hosts(&event).contains(host))
-                && self.network.as_ref().is_none_or(|network| is_of_network(&event, network, &record))
+                && self.network.as_ref().is_none_or(|network| is_of_network(&event, network, record))
             {
                 output::data(&render(self.read.output.output, &EventView::from(event))?)?;
             }
+        }
+        if let Some(sequence) = complete_from {
+            output::notice(&format!("note: the history is complete only from event {sequence} on"));
         }
         Ok(())
     }
@@ -109,6 +126,18 @@ impl Events {
     }
 }
 
+/// What a reader has missed between two events.
+fn gap(last: u64, next: &v1::Event) -> Option<String> {
+    Some(match next.sequence.saturating_sub(last) {
+        1 => return None,
+        0 => format!("event {last} is not in this cluster's history; starting again with the oldest"),
+        _ if next.kind == "timeline_begun" => {
+            format!("a new timeline begins; events after {last} may be lost")
+        }
+        _ => format!("events {} to {} are no longer kept", last + 1, next.sequence - 1),
+    })
+}
+
 fn or_note<T: Default>(answer: Result<T, Failure>) -> Result<T, Failure> {
     match answer {
         Err(failure) if failure.class == Class::NotFound => {
@@ -128,15 +157,17 @@ fn hosts(v1::Event { fields, .. }: &v1::Event) -> Vec<HostRef> {
 
 fn names(event: &v1::Event, network: &Name) -> bool {
     let has_it = |key: &str| event.fields.get(key).is_some_and(|name| name == network.as_str());
-    has_it("network") || (event.kind == "network_renamed" && has_it("to"))
+    has_it("network") || has_it("renamed_to") || (event.kind == "network_renamed" && has_it("to"))
 }
 
 fn is_of_network(event: &v1::Event, network: &Name, record: &v1::Network) -> bool {
-    let is_outage = event.fields.contains_key("since");
+    let is_outage = event.fields.contains_key("since") && !event.fields.contains_key("network");
+    let places = ["pool", "host", "peer"].into_iter().filter_map(|key| event.fields.get(key));
+    let mut pools = places.filter_map(|place| place.split('/').next()).peekable();
     let tunnels = record.sharing.as_ref().zip(event.fields.get("tunnels_id"));
     names(event, network)
         || tunnels.is_some_and(|(sharing, id)| id.parse() == Ok(sharing.tunnels_id))
-        || (is_outage && hosts(event).iter().all(|host| record.pools.contains_key(host.pool.as_str())))
+        || (is_outage && pools.peek().is_some() && pools.all(|pool| record.pools.contains_key(pool)))
 }
 
 pub(super) fn render(format: Format, event: &EventView) -> Result<String> {

@@ -31,6 +31,7 @@ pub mod upgrade;
 pub mod verify;
 pub mod vm;
 pub mod web;
+pub mod webhook;
 pub mod whatif;
 
 use anyhow::Result;
@@ -84,6 +85,7 @@ pub async fn run(cli: Cli) -> Result<()> {
         Noun::Verify(verify) => verify.run(&mut connect()?).await,
         Noun::Trace(trace) => trace.run(&mut connect()?).await,
         Noun::Whatif(whatif) => whatif.run(&mut connect()?).await,
+        Noun::Webhook(verb) => verb.run(&mut connect()?).await,
         Noun::Audit(audit) => audit.run(&mut connect()?).await,
         Noun::Events(events) => events.run(&mut connect()?).await,
     }

@@ -183,7 +183,7 @@ impl Bundle {
     }
 
     async fn add_events(&mut self, client: &mut Client, consistency: i32) -> Result<()> {
-        let request = v1::WatchEventsRequest { consistency, after: 0, follow: false };
+        let request = v1::WatchEventsRequest { consistency, ..Default::default() };
         let mut text = String::new();
         let reading = async {
             let mut events = client.follow(request).await?;

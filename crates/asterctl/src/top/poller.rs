@@ -99,10 +99,15 @@ impl Poller {
     }
 
     async fn fetch_events(&mut self, consistency: i32) -> Result<()> {
-        let after = self.events.front().map_or(0, |event| event.sequence);
-        let mut stream =
-            self.client.follow(v1::WatchEventsRequest { consistency, after, follow: false }).await?;
+        let (after, after_at_ms) = self.events.front().map_or((0, 0), |event| (event.sequence, event.at_ms));
+        let mut stream = self
+            .client
+            .follow(v1::WatchEventsRequest { consistency, after, after_at_ms, follow: false })
+            .await?;
         while let Some(event) = stream.next().await? {
+            if self.events.front().is_some_and(|newest| event.sequence <= newest.sequence) {
+                self.events.clear();
+            }
             self.events.push_front(event);
         }
         self.events.truncate(EVENTS);

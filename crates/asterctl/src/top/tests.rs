@@ -55,6 +55,8 @@ fn a_cluster_with_an_alarm() {
         what: "it does not answer".into(),
         remedy: String::new(),
         networks: Vec::new(),
+        alarm: "unreachable".into(),
+        place: Default::default(),
     };
     let now = Instant::now();
     let mut screen = Screen::default();

@@ -18,9 +18,10 @@ const AUDIT_COLUMNS = {
   User: (it) => `${it.user} (${it.role})`,
   From: (it) => it.from,
   Change: (it) => h("details", h("summary", `${term(it.operation)} ${it.subject}`), h("pre", it.details)),
-  Result: ({ result, reason }) => [
+  Result: ({ result, reason, changes }) => [
     badge([result === "applied" ? "ok" : "warning", term(result)]),
     reason && note(prose(reason)),
+    changes && note(changes),
   ],
 };
 
@@ -32,6 +33,7 @@ export function eventsPage({ networks }) {
   const { q, kind, network } = route().params;
   const events = readEvents();
   const isOfNetwork = eventsOf(network);
+  const afterGap = events.data?.find((it, at, all) => it.sequence !== (all[at + 1]?.sequence ?? 0) + 1);
   const sharers = networks.filter((it) => it.sharing);
   const isShown = (it) => passes(kind, it.event) && isOfNetwork(it) && matches(q, [it.text]);
   return [
@@ -54,6 +56,7 @@ export function eventsPage({ networks }) {
     card(
       null,
       loaded(events, (items) => table("events", items.filter(isShown), EVENT_COLUMNS, sequence)),
+      afterGap && note("The history is complete only since ", time(afterGap.at), "."),
     ),
   ];
 }

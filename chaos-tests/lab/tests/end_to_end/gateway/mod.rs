@@ -1,6 +1,7 @@
 //! A gateway joins a network to the laboratory's VLAN. The machine there asks, and the VMs only answer. With
 //! pinned neighbours, one that a switch expects at the wrong port stays unreachable.
 
+mod alarms;
 mod binding;
 mod closing;
 mod failures;

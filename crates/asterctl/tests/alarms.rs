@@ -1,0 +1,191 @@
+//! Faults and changes leave events, and alarms reach webhooks. The laboratory has the faults of networks.
+
+use std::{
+    fs::{self, Permissions},
+    net::TcpListener,
+    os::unix::fs::PermissionsExt as _,
+    process::Command,
+    time::Duration,
+};
+
+use asterism_api::v1;
+use asterism_model::AccessRole;
+use asterism_rig::{Cluster, Receiver, pool, until, until_true};
+use serde_json::Value;
+
+use crate::setup::Setup;
+
+fn set(setup: &Setup, code: i32, words: &str, url: &str) -> String {
+    fs::write(setup.path("url"), url).unwrap();
+    setup.exits(code, &format!("webhook set {words} --url-file $DIR/url"))
+}
+
+#[track_caller]
+fn has(printed: &str, text: &str) {
+    assert!(printed.contains(text), "`{text}` is not in {printed}");
+}
+
+test!(a_webhook_is_set_and_tested_by_admins_and_its_url_stays_secret, |setup| {
+    let receiver = Receiver::start();
+    let mut printed = set(&setup, 3, "chat", &receiver.url.replace("http", "ftp"));
+    has(&printed, "url: expected `https://");
+    set(&setup, 10, "chat --dry-run", &receiver.url);
+    has(&setup.exits(4, "webhook test chat"), "known: none");
+    set(&setup, 0, "chat --format text", &receiver.url);
+    set(&setup, 0, "chat --format text --dry-run", &receiver.url);
+    setup.ok("webhook test chat");
+    assert!(receiver.bodies().contains(&"[test] test from controller 1".into()));
+    receiver.answer(302);
+    printed += &setup.exits(9, "webhook test chat");
+    has(&printed, "it answers 302 Found");
+
+    setup.cluster.issue("olga", AccessRole::Operator);
+    for words in ["set chat --url-file $DIR/url", "set chat --url-file $DIR/url --dry-run", "list"] {
+        let output = setup.run(&format!("webhook {words} --cert $DIR/olga.pem --key $DIR/olga.key"));
+        has(&String::from_utf8_lossy(&output.stderr), "not permitted");
+    }
+    printed.extend(["webhook list -o json", "audit -o json", "events", "export"].map(|it| setup.ok(it)));
+    fs::write(setup.path("url"), printed).unwrap();
+    let search =
+        Command::new("grep").args(["-rl", Receiver::PATH]).arg(setup.cluster.dir()).output().unwrap();
+    assert_eq!(String::from_utf8_lossy(&search.stdout), "");
+
+    set(&setup, 0, "chat", &format!("https://{}/", setup.cluster.addresses[&1]));
+    has(&setup.exits(9, "webhook test chat"), "its certificate is not trusted");
+    setup.ok("webhook remove chat");
+    setup.exits(4, "webhook remove chat");
+});
+
+test!(a_network_keeps_its_history_of_differences_when_it_is_renamed, |setup| {
+    setup.ok("pool add p1 --wait committed");
+    for words in
+        ["create blue --pool p1:lan --mtu 1400", "rename blue azure", "create blue --pool p1:lan --mtu 1300"]
+    {
+        setup.ok(&format!("network {words} --wait committed"));
+    }
+    let wanted = setup.ok("export").replace("mtu: 1400", "mtu: 1390").replace("mtu: 1300", "mtu: 1290");
+    fs::write(setup.path("wanted.yaml"), wanted).unwrap();
+    setup.ok("apply -f $DIR/wanted.yaml --yes --wait committed");
+    setup.ok("network rename azure sky --wait committed");
+    let (events, audit) = (setup.ok("events --network sky"), setup.ok("audit"));
+    has(&events, "network azure updated (mtu 1400 -> 1390)");
+    assert!(events.matches("network blue created").count() == 1 && !events.contains("1300 ->"), "{events}");
+    for (subject, end) in
+        [("azure", "mtu 1400 -> 1390"), ("blue", "mtu 1300 -> 1290"), ("azure", "name azure -> sky")]
+    {
+        assert!(audit.lines().any(|line| line.contains(subject) && line.ends_with(end)), "{audit}");
+    }
+});
+
+test!(a_reader_from_a_lost_history_is_told_and_starts_again, |setup| {
+    let events = setup.ok("events --after 500");
+    has(&events, "event 500 is not in this cluster's history");
+    has(&events, "cluster test initialised");
+    let other = v1::WatchEventsRequest { after: 2, after_at_ms: 1, ..Default::default() };
+    assert_eq!(setup.cluster.client.follow(other).await.unwrap().next().await.unwrap().unwrap().sequence, 1);
+});
+
+/// Controller 1 leads.
+async fn three(receiver: &Receiver) -> Setup {
+    let cluster = Cluster::start(3, &format!("{}snapshots.every = \"1s\"", pool::SETTINGS)).await;
+    let setup = Setup::of(cluster);
+    until_true("controller 1 leads", || setup.run("leader transfer 1").status.success()).await;
+    set(&setup, 0, "chat", &receiver.url);
+    setup
+}
+
+/// Waits until the receiver has these events, and finds them in `events` too.
+async fn told(setup: &Setup, receiver: &Receiver, kind: &str, ids: &[&str]) -> Vec<Value> {
+    let found = until(kind, async || receiver.find(kind, ids)).await;
+    let events = setup.ok(&format!("events --endpoints {}", setup.cluster.addresses[&2]));
+    found.iter().for_each(|event| has(&events, event["text"].as_str().unwrap()));
+    found
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn external_alarms_reach_a_webhook_although_the_leader_is_killed() {
+    let (receiver, hanging) = (Receiver::start(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let mut setup = three(&receiver).await;
+    setup.ok("webhook test chat");
+    set(&setup, 0, "hanging", &format!("http://{}/", hanging.local_addr().unwrap()));
+    setup.add_pool("p1", &["a", "b", "c"]);
+    let (silent, refusing) = (pool::pool(71, 1), pool::pool(72, 1));
+    setup.cluster.add_xapi_pool("x1", &silent).await;
+    setup.cluster.add_xapi_pool("x2", &refusing).await;
+    let files =
+        [setup.cluster.config(3), setup.path("node2.pem")].map(|it| (fs::read_to_string(&it).unwrap(), it));
+    let (key, backups) = (setup.path("node3.key"), setup.cluster.data_dir(2).join("backups"));
+
+    receiver.answer(503);
+    fs::write(&files[0].1, files[0].0.replace("min_mib = 1", "min_mib = 1000000000")).unwrap();
+    fs::set_permissions(&key, Permissions::from_mode(0o644)).unwrap();
+    setup.cluster.restart(3);
+    fs::write(&files[1].1, "damaged").unwrap();
+    until("a file replaces the backups", async || {
+        fs::remove_dir_all(&backups).and_then(|()| fs::write(&backups, ""))
+    })
+    .await;
+    setup.ok("pool add unsaved --wait committed");
+    setup.hosts[0].kill();
+    setup.hosts[1].vsctl(&["set", "Open_vSwitch", ".", "external_ids:asterism-fence=damaged"]);
+    silent.stop_toolstack("h1");
+    refusing.set_password("another");
+    refusing.expire_sessions();
+    let ids = [
+        "disk_full:controller/3",
+        "key_exposed:controller/3",
+        "certificate_not_loaded:controller/2",
+        "backup_overdue:controller/2",
+        "unreachable:host/p1/a",
+        "blocked:host/p1/b",
+        "xapi_unreachable:pool/x1",
+        "account_refused:pool/x2",
+        "webhook_failing:webhook/chat",
+        "controller_down:controller/1",
+        "quorum_at_risk:cluster",
+    ];
+    setup.cluster.event("alarms are not delivered: it answers 503").await;
+    setup.cluster.kill(1);
+    receiver.answer(200);
+    let began = told(&setup, &receiver, "alarm_began", &ids).await;
+
+    setup.cluster.spawn(1);
+    files.iter().for_each(|(text, file)| fs::write(file, text).unwrap());
+    fs::set_permissions(&key, Permissions::from_mode(0o600)).unwrap();
+    setup.cluster.restart(3);
+    fs::remove_file(&backups).unwrap();
+    setup.hosts[0].restart();
+    setup.hosts[1].vsctl(&["remove", "Open_vSwitch", ".", "external_ids", "asterism-fence"]);
+    silent.start_toolstack("h1");
+    refusing.set_password(pool::PASSWORD);
+    until_true("the account works", || {
+        setup.run("pool update x2 --password-file $DIR/password").status.success()
+    })
+    .await;
+    for (began, ended) in began.iter().zip(told(&setup, &receiver, "alarm_ended", &ids).await) {
+        assert_eq!(began["fields"]["since"], ended["fields"]["since"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn external_a_lost_quorum_is_posted_at_once_and_recorded_afterwards() {
+    let receiver = Receiver::start();
+    let mut setup = three(&receiver).await;
+    setup.ok("webhook test chat");
+    [1, 3].into_iter().for_each(|node| setup.cluster.kill(node));
+    until("the survivor reports", async || receiver.find("alarm_began", &["no_quorum:controller/2"])).await;
+    setup.cluster.spawn(3);
+    until("it reports the end", async || receiver.find("alarm_ended", &["no_quorum:controller/2"])).await;
+    let ended = told(&setup, &receiver, "alarm_ended", &["no_quorum:cluster"]).await.remove(0);
+    assert!(ended["fields"]["seconds"].as_str().unwrap().parse::<u64>().unwrap() >= 9, "{ended}");
+
+    told(&setup, &receiver, "alarm_began", &["controller_down:controller/1"]).await;
+    until("the log rests while the alarm lasts", async || {
+        let mut index =
+            async || setup.cluster.call(v1::ListWebhooksRequest {}).await.unwrap().mark.unwrap().index;
+        let before = index().await;
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        (index().await == before).then_some(()).ok_or("it grows")
+    })
+    .await;
+}

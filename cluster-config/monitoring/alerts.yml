@@ -185,7 +185,7 @@ groups:
             | query | sortByLabel "network" }}, {{ .Labels.network }}{{ end }}
           action: "`asterctl verify {{ $labels.network }}`"
       - alert: AsterismGatewayDown
-        expr: sum by (network) (asterism_network_gateway_hosts{state=~"active|unknown"}) == 0
+        expr: sum by (job, network) (asterism_network_gateway_hosts{state=~"active|unknown"}) == 0
         for: 1m
         labels: { severity: critical }
         annotations:

@@ -14,14 +14,15 @@ fn assert_kept(report: &Report) {
     );
 }
 
-/// For seeds that failed with such networks.
+/// For seeds that failed with such networks, and with VLANs that stay.
 fn own_tunnels() -> Options {
-    Options { has_own_tunnels_only: true, ..Options::default() }
+    let kinds = FaultKind::ALL.iter().copied().filter(|kind| !kind.is_of_vlans());
+    Options { faults: Some(kinds.collect()), has_own_tunnels_only: true, ..Options::default() }
 }
 
 /// A seed gives another plan with other kinds of faults.
 fn without_sites() -> Options {
-    let kinds = FaultKind::ALL.iter().copied().filter(|kind| !kind.is_of_site());
+    let kinds = own_tunnels().kinds().into_iter().filter(|kind| !kind.is_of_site());
     Options { faults: Some(kinds.collect()), ..own_tunnels() }
 }
 
@@ -173,6 +174,14 @@ fn idle_vms_are_reached_after_a_split() {
     }
 }
 
+/// An uplink changes while the pool-center moves, a VM migrates, the shape changes, or a pool leaves.
+#[test]
+fn idle_vms_are_reached_after_overlapping_changes() {
+    for seed in [1798721664552818, 1798722175413831, 1798722175409520, 1798722175413492] {
+        assert_kept(&run(seed, &Options::default()));
+    }
+}
+
 /// A network leaves the trunk that it began, and is deleted and restored. A frozen host keeps that trunk.
 #[test]
 fn a_restored_network_does_not_get_the_vni_of_its_former_trunk() {
@@ -196,6 +205,15 @@ fn external_wrong_tags_are_caught_as_leaks() {
         let options = Options { broken: Some(broken), ..Options::default() };
         let mut violations = (2..=201).filter_map(|seed| run(seed, &options).violation);
         assert!(violations.any(|it| it.oracle == "isolation"), "{broken} leaks in none of 200 seeds");
+    }
+}
+
+#[test]
+fn external_vlans_that_nobody_confirmed_are_caught() {
+    for broken in [Breakage::TagsFollowed, Breakage::UuidsIgnored] {
+        let options = Options { broken: Some(broken), ..Options::default() };
+        let mut violations = (4..=200).step_by(4).filter_map(|seed| run(seed, &options).violation);
+        assert!(violations.any(|it| it.oracle == "confirmed"), "{broken} shows in none of 50 seeds");
     }
 }
 

@@ -1,6 +1,6 @@
 //! Which hosts must do what for a cause.
 
-use asterism_model::{BfdState, HostId, NetworkId, NetworkState};
+use asterism_model::{BfdState, HostId, NetworkId, NetworkState, trunk::is_trunk};
 
 use super::{
     paths::Paths,
@@ -76,14 +76,13 @@ pub fn of(
             lanes.picture(host).into_iter().flat_map(move |picture| View { picture, network }.peers());
         peers.map(move |peer| (host, Job::Flush(peer)))
     };
+    let whole_network = || Vec::from_iter(lanes.hosts().into_iter().flat_map(all_ports));
     Some(match cause {
+        // The network has become a mesh meanwhile.
+        Cause::UplinkChanged { host, .. } if paths.uplink(network, host).is_none() => whole_network(),
         Cause::UplinkChanged { host, left } => {
-            // A move of the pool-center drains two uplinks. A bond may use the second too briefly to report
-            // it.
-            let is_moving = state.topologies().get(&network).is_some_and(|it| it.next_pool.is_some());
-            let tunnels = lanes.view(network, host).filter(|_| is_moving).into_iter().flat_map(View::tunnels);
-            let drained = tunnels.filter(|it| it.state == BfdState::Drained).map(|it| Some(it.peer));
-            drained.chain([left]).flat_map(|left| both_paths(host, left)).collect()
+            // The members keep what they have learned, also if the host's port is gone.
+            both_paths(host, left).chain(is_trunk(network).then_some((host, Job::FlushMembers))).collect()
         }
         Cause::TunnelReturned { above, below } => {
             let peers = outdated_peers(lanes, paths, network, above, below, time)?;
@@ -104,14 +103,14 @@ pub fn of(
                 state.network_or_trunk(network).into_iter().flat_map(|mesh| state.participants_of(mesh));
             hosts.filter(|peer| peer.id != host).map(|peer| (peer.id, Job::Flush(host))).collect()
         }
-        Cause::Rejoined => lanes.hosts().into_iter().flat_map(all_ports).collect(),
+        Cause::Rejoined | Cause::Overlap => whole_network(),
         Cause::VmUnplugged(host) => vec![(host, Job::FlushLink)],
         Cause::Rewired => Vec::new(),
         Cause::TemporaryVni(host, _) => all_ports(host).collect(),
         Cause::Unreported { host, peer } => vec![(host, Job::Flush(peer))],
         // The gateway has just been removed. Nothing is announced, but the hosts still need their flush.
         Cause::NewPath if state.networks().get(&network).is_some_and(|it| it.gateway.is_none()) => {
-            lanes.hosts().into_iter().flat_map(all_ports).collect()
+            whole_network()
         }
         Cause::NewPath | Cause::NewPathAgain => {
             let hosts = behind_gateway(state, network).into_iter();

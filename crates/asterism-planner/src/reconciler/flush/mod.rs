@@ -13,6 +13,7 @@
 //! another direction, key or patch.
 
 mod changes;
+mod departures;
 mod jobs;
 mod partitions;
 mod paths;
@@ -24,6 +25,7 @@ use asterism_model::{HostId, NetworkId, NetworkState, trunk::is_trunk};
 
 use self::{
     changes::Progress,
+    departures::Departures,
     jobs::Job,
     partitions::Partitions,
     paths::Paths,
@@ -39,6 +41,7 @@ use crate::{Picture, Tick, diff::Difference, evidence::View, scope::Scope, timin
 pub struct Flushes {
     paths: Paths,
     partitions: Partitions,
+    departures: Departures,
     triggers: BTreeMap<Trigger, Due>,
     jobs: BTreeMap<HostId, BTreeMap<NetworkId, Jobs>>,
     /// How many jobs were queued.
@@ -58,11 +61,12 @@ struct Queued {
 impl Flushes {
     pub fn observe(&mut self, state: &NetworkState, lanes: &mut Lanes, seen @ Seen { host, .. }: Seen<'_>) {
         let left = self.paths.observe(state, seen);
+        let soon = Due::At(seen.now + timing::RELEARNING);
         for network in self.partitions.observe(seen, left.iter().map(|(network, _)| *network)) {
-            self.schedule(
-                Trigger { network, cause: Cause::Rejoined },
-                Due::At(seen.now + timing::RELEARNING),
-            );
+            self.schedule(Trigger { network, cause: Cause::Rejoined }, soon);
+        }
+        for network in self.departures.observe(state, &self.paths, seen) {
+            self.schedule(Trigger { network, cause: Cause::Overlap }, soon);
         }
         for (trigger, due) in triggers::events(state, lanes, seen, left) {
             self.schedule(trigger, due);

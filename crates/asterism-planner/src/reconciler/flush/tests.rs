@@ -142,3 +142,22 @@ fn a_standby_reports_what_it_waits_for_and_leaves_its_patch() {
     world.settle();
     assert_eq!(world.leader().reconciler.waits(), []);
 }
+
+#[test]
+fn the_whole_network_is_flushed_only_if_a_vm_leaves_while_its_bond_switches() {
+    // Only that flush includes the root's port to a further leaf.
+    let is_all_flushed = |leaves: bool, switches: bool| {
+        let hosts = String::from_iter((1..=4).map(|host| format!("host p/h{host} 10.0.0.{host}\n")));
+        let mut world = World::of(&format!("pool p\n{hosts}network n p resilience=dual"));
+        world.elect();
+        world.settle();
+        set_vms(&mut world, 2);
+        run(&mut world, 2000);
+        set_vms(&mut world, 2 - usize::from(leaves));
+        world.set_link_cut(LEAF, ROOT, switches);
+        world.follow_bonds();
+        run(&mut world, 300).iter().any(|change| change.forgets && change.name == "at1-4")
+    };
+    assert!(is_all_flushed(true, true));
+    assert!(!is_all_flushed(true, false) && !is_all_flushed(false, true));
+}

@@ -39,6 +39,10 @@ pub enum Cause {
     /// A [partition](super::partitions) has ended, or a bridge with VMs has got its link to this trunk. The
     /// VMs may have moved since they last used it. All hosts flush all tunnels.
     Rejoined,
+    /// An uplink has changed together with something else, so the paths don't tell which ports are outdated:
+    /// a VM has [left](super::departures), or the pool-center moves. That move drains two uplinks, and a bond
+    /// may use the second too briefly to report it. All hosts flush all tunnels.
+    Overlap,
     /// A port of a trunk has changed. Its job joins the same transaction, and needs no trigger.
     Rewired,
     /// A VM has left a member's bridge. The trunk would keep its address on the link, and announce it.
@@ -98,7 +102,12 @@ impl Cause {
             | Self::TemporaryVni(host, _)
             | Self::Unreported { host, .. }
             | Self::BeaconRuns(host) => Some(host),
-            Self::NewPath | Self::NewPathAgain | Self::IdleVms | Self::Rejoined | Self::Rewired => None,
+            Self::NewPath
+            | Self::NewPathAgain
+            | Self::IdleVms
+            | Self::Rejoined
+            | Self::Overlap
+            | Self::Rewired => None,
         }
     }
 
@@ -115,6 +124,7 @@ impl Cause {
                 | Self::VmLeftAgain(_)
                 | Self::NewPathAgain
                 | Self::Rejoined
+                | Self::Overlap
                 | Self::VmUnplugged(_)
         )
     }
@@ -136,6 +146,7 @@ impl Cause {
             | Self::VmLeftAgain(_)
             | Self::IdleVms
             | Self::Rejoined
+            | Self::Overlap
             | Self::Rewired
             | Self::VmUnplugged(_)
             | Self::BeaconRuns(_) => Vec::new(),
@@ -144,7 +155,9 @@ impl Cause {
 
     pub fn wait(self, until: Option<Tick>) -> Wait {
         let what = match self {
-            Self::UplinkChanged { .. } => "a flush of MAC addresses, since an uplink has changed",
+            Self::UplinkChanged { .. } | Self::Overlap => {
+                "a flush of MAC addresses, since an uplink has changed"
+            }
             Self::TunnelReturned { .. } => "a flush of MAC addresses, since a tunnel was down",
             Self::Miswired { .. } => "a flush of MAC addresses, since a host had outdated tunnels",
             Self::VmLeft(_) | Self::VmLeftAgain(_) | Self::VmUnplugged(_) => {
@@ -184,6 +197,10 @@ pub fn events(
     }
     let Some(before) = seen.before else { return found };
     for (network, left) in left_uplinks {
+        let is_moving = state.topologies().get(&network).is_some_and(|it| it.next_pool.is_some());
+        if is_moving && (View { picture, network }).tunnels().any(|it| it.state == BfdState::Drained) {
+            add(network, Cause::Overlap, Due::At(now + timing::RELEARNING));
+        }
         add(network, Cause::UplinkChanged { host, left }, Due::At(now + timing::RELEARNING));
     }
     for [down, _] in seen.changed.iter().filter(|[before, _]| before.is_down()) {
@@ -257,7 +274,9 @@ fn new_path<'a>(before: View<'a>, after: View<'a>) -> Option<Duration> {
     // An announcer makes a plain port a bond, which has not switched.
     let has_bond = |view: View<'_>| view.picture.ports_of(view.network).any(|(_, port)| port.members() > 1);
     let [left, taken] = [before, after].map(|view| view.active().filter(|_| has_bond(view)));
-    if then != now || taken.is_some() && left != taken {
+    // The site has missed the announcements that were sent while its port blocked.
+    let is_unblocked = after.uses_patch() && !before.hears_vlan() && after.hears_vlan();
+    if then != now || is_unblocked || taken.is_some() && left != taken {
         return Some(timing::RELEARNING);
     }
     let new = after.tunnels().filter(|tunnel| tunnel.state == BfdState::Up && !before.lives(tunnel.peer));
@@ -292,7 +311,8 @@ fn miswired_peers(
         let unnamed = state.hosts().keys().filter(|peer| before.link(**peer).is_none());
         peers.extend(unnamed.filter(|peer| far_view(**peer).is_some_and(|view| view.lives(host))));
     }
-    let far_end = |peer| far_view(peer)?.port_to(host);
+    // The peer that has missed changes may still not answer.
+    let far_end = |peer| View { picture: lanes.picture(peer)?, network: before.network }.port_to(host);
     peers.retain(|peer| is_mesh || far_end(*peer).as_ref().is_some_and(is_downlink));
     peers
 }
@@ -306,7 +326,7 @@ fn joined_trunks<'a>(before: &'a Picture, after: &'a Picture) -> impl Iterator<I
     })
 }
 
-fn has_lost_vm(earlier: &ObservedBridge, bridge: Option<&ObservedBridge>) -> bool {
+pub fn has_lost_vm(earlier: &ObservedBridge, bridge: Option<&ObservedBridge>) -> bool {
     earlier.guests.keys().any(|name| bridge.is_none_or(|bridge| !bridge.guests.contains_key(name)))
 }
 

@@ -106,9 +106,13 @@ impl BfdAddresses {
 impl BfdAddress {
     const PUBLIC: Self = Self([0x00, 0x23, 0x20, 0x00, 0x00, 0x01]);
 
-    /// A locally administered unicast address, which leaves 46 bits.
     fn derive(secret: BfdSecret, network: NetworkId) -> Self {
         let hash = Sha256::new().chain_update(secret.0).chain_update(network.0.to_be_bytes()).finalize();
+        Self::of_hash(&hash.into())
+    }
+
+    /// A locally administered unicast address, which leaves 46 bits.
+    pub(crate) fn of_hash(hash: &[u8; 32]) -> Self {
         Self([hash[0] & 0xfc | 0x02, hash[1], hash[2], hash[3], hash[4], hash[5]])
     }
 

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     BondMode, CompactString, HostId, LinkEnd, NetworkId, PluginPort, RowUuid, TargetBridge, TargetPort,
-    Tunnel, VlanPlace, XapiUuid,
+    Tunnel, VlanPlace, XapiUuid, vlan_probe::ProbeChange,
 };
 
 /// The changes of one host, applied as one OVSDB transaction. It names only our rows, except for rows of an
@@ -20,6 +20,8 @@ pub struct HostDiff {
     pub add_ports: Vec<PortAddition>,
     pub remove_ports: Vec<PortRemoval>,
     pub add_vlan_ports: Vec<(NetworkId, VlanPlace)>,
+    /// Their ends are removed by `remove_ports`.
+    pub change_probes: Vec<ProbeChange>,
     /// Each member with its trunk. Their bridges exist, or are in `add_bridges`.
     pub add_trunk_links: Vec<(NetworkId, NetworkId)>,
     /// The switch must clear the addresses that it learned on these ports.
@@ -45,6 +47,7 @@ impl HostDiff {
             add_ports: Vec::new(),
             remove_ports: Vec::new(),
             add_vlan_ports: Vec::new(),
+            change_probes: Vec::new(),
             add_trunk_links: Vec::new(),
             flush_link_ends: Vec::new(),
             change_bridges: Vec::new(),
@@ -79,6 +82,7 @@ impl HostDiff {
             + self.add_ports.len()
             + self.remove_ports.len()
             + self.add_vlan_ports.len()
+            + self.change_probes.len()
             + 2 * self.add_trunk_links.len()
             + self.flush_link_ends.len()
             + self.change_bridges.len()

@@ -3,14 +3,18 @@
 //! A gateway host has a pair of patch interfaces. The *patch* is a member of the network's uplink port. Its
 //! peer is the *VLAN port*, an access port of a bridge that is not ours.
 
-use std::{collections::BTreeSet, fmt, ops::RangeInclusive};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    ops::RangeInclusive,
+};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    CompactString, Datapath, Name, NetworkId, NetworkState, PoolId, PrivateNetwork, RowUuid, TransportName,
-    config::scalars, network::is_default, target::base36,
+    CompactString, Datapath, Name, NetworkId, NetworkState, PoolId, PoolInventory, PrivateNetwork, RowUuid,
+    TransportName, XapiUuid, config::scalars, network::is_default, target::base36,
 };
 
 /// IEEE 802.1Q reserves 0 and 4095.
@@ -26,27 +30,89 @@ pub struct Gateway {
     #[serde(alias = "xapi_network")]
     pub bridge: String,
     /// If omitted: the tag of a VLAN's own bridge, or else untagged frames.
-    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "scalars::optional")]
-    #[schemars(range(min = *TAGS.start(), max = *TAGS.end()))]
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "scalars::present")]
+    #[schemars(with = "u16", range(min = *TAGS.start(), max = *TAGS.end()))]
     pub vlan: Option<u16>,
     /// Required for an encrypted network, whose frames cross the VLAN in clear.
     #[serde(default, skip_serializing_if = "is_default", deserialize_with = "scalars::required")]
     pub allow_unencrypted: bool,
+    /// Set by the cluster: what `bridge` and `vlan` meant when they were confirmed. If given, it must hold.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub confirmed: Option<Box<ConfirmedVlan>>,
+}
+
+/// The only VLAN that a gateway may join. Bridges' names are reused, and their tags change.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ConfirmedVlan {
+    /// 0 for untagged frames. Absent if the VLAN was missing or ambiguous when the cluster first looked.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "scalars::optional")]
+    pub tag: Option<u16>,
+    /// The network of an XCP-ng pool.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub uuid: Option<XapiUuid>,
+    /// Its label at that time.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub label: String,
+}
+
+impl ConfirmedVlan {
+    pub fn is_same(&self, other: &Self) -> bool {
+        (self.tag, self.uuid) == (other.tag, other.uuid)
+    }
 }
 
 impl Gateway {
-    pub fn has_same_place(&self, other: &Self) -> bool {
+    /// 0 for untagged frames. `None` if only hosts or the pool can tell.
+    pub fn tag(&self) -> Option<u16> {
+        self.vlan.or(self.confirmed.as_ref().and_then(|it| it.tag))
+    }
+
+    pub fn has_same_name(&self, other: &Self) -> bool {
         (&self.pool, &self.bridge, self.vlan) == (&other.pool, &other.bridge, other.vlan)
+    }
+
+    /// Whether both have one name, which is not known to mean two VLANs.
+    pub fn has_same_place(&self, other: &Self) -> bool {
+        let confirmed = self.confirmed.as_ref().zip(other.confirmed.as_ref());
+        self.has_same_name(other) && confirmed.is_none_or(|(ours, theirs)| ours.is_same(theirs))
+    }
+
+    /// How the pool differs from what was confirmed. No host may have a patch then.
+    pub fn change_in(&self, inventory: Option<&PoolInventory>) -> Option<String> {
+        let (bridge, confirmed) = (&self.bridge, self.confirmed.as_ref()?);
+        let Some(tag) = confirmed.tag else { return Some(format!("no VLAN is confirmed for {bridge}")) };
+        let Some(now) = inventory.filter(|it| it.has_networks())?.network(bridge) else {
+            return Some(format!("the pool has no network {bridge} on a NIC"));
+        };
+        if confirmed.uuid != Some(now.uuid) {
+            return Some(format!("{bridge} is now another network, {now}"));
+        }
+        // The network of a NIC carries all VLANs.
+        let has_tag = now.tags.contains(&tag) || self.vlan.is_some() && now.tags.contains(&0);
+        (!has_tag).then(|| format!("{bridge} is now {now}"))
+    }
+
+    /// `Office (VLAN 120)`, `VLAN 120 on br1`, `br1 (untagged)` or `br1`.
+    pub fn vlan_text(&self) -> String {
+        let label = self.confirmed.as_ref().map(|it| &it.label).filter(|it| !it.is_empty());
+        match (self.tag(), label) {
+            (None, _) => self.bridge.clone(),
+            (Some(tag @ 1..), None) => format!("VLAN {tag} on {}", self.bridge),
+            (Some(tag), _) => format!("{} ({})", label.unwrap_or(&self.bridge), tag_text(tag)),
+        }
     }
 }
 
 impl fmt::Display for Gateway {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.vlan {
-            Some(tag) => write!(f, "VLAN {tag} on {} in pool {}", self.bridge, self.pool),
-            None => write!(f, "{} in pool {}", self.bridge, self.pool),
-        }
+        write!(f, "{} in pool {}", self.vlan_text(), self.pool)
     }
+}
+
+pub fn tag_text(tag: u16) -> String {
+    if tag == 0 { "untagged".into() } else { format!("VLAN {tag}") }
 }
 
 impl NetworkState {
@@ -55,14 +121,29 @@ impl NetworkState {
         let gateway = network.gateway.as_ref()?;
         Some((self.pool_named(&gateway.pool)?.id, gateway))
     }
+
+    /// The recorded inventory of a gateway's pool.
+    pub fn inventory_for(&self, gateway: &Gateway) -> Option<&PoolInventory> {
+        self.pool_named(&gateway.pool)?.xapi()?.inventory.as_ref()
+    }
+
+    /// See [`Gateway::change_in`].
+    pub fn change_of(&self, gateway: &Gateway) -> Option<String> {
+        gateway.change_in(self.inventory_for(gateway))
+    }
 }
 
 /// What is needed to find a gateway's VLAN on one host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TargetVlan {
     pub network: NetworkId,
-    pub bridge: String,
-    pub tag: Option<u16>,
+    pub gateway: Gateway,
+    /// See [`Gateway::change_in`].
+    pub change: Option<String>,
+    /// The gateways of other networks that may turn out to have the same VLAN.
+    pub rivals: Vec<(Name, Gateway)>,
+    /// See [`crate::HostInventory::nics`].
+    pub nics: BTreeMap<TransportName, String>,
     pub datapath: Datapath,
     /// The bridges on which the host has an address, if its pool reports them.
     pub addressed: Option<BTreeSet<TransportName>>,
@@ -76,10 +157,25 @@ pub struct SiteBridge {
     pub datapath_type: String,
     /// Whether it forwards BPDUs, or runs spanning tree.
     pub accepts_bpdus: bool,
+    /// Whether `fail_mode` is `secure`. It then forwards only by flows, which OVSDB does not show.
+    #[serde(default)]
+    pub is_secure: bool,
     pub nics: Vec<SiteInterface>,
     /// Its internal interfaces. XCP-ng's bridge for a VLAN is listed here too: Open vSwitch stores such a
     /// "fake bridge" as a tagged internal port of its parent.
     pub internals: Vec<SiteInterface>,
+}
+
+impl SiteBridge {
+    /// The NICs that carry a VLAN. One with a native VLAN has no VLAN 0.
+    pub fn nics_of(&self, tag: u16) -> impl Iterator<Item = &SiteInterface> {
+        let nics = self.nics.iter().filter(move |nic| tag != 0 || nic.tag == 0);
+        nics.filter(move |nic| nic.vlans.is_empty() || nic.vlans.contains(&tag))
+    }
+
+    pub fn has_link(&self, tag: u16) -> bool {
+        self.nics_of(tag).any(|nic| nic.is_up != Some(false))
+    }
 }
 
 /// Schema: `Interface` and its `Port`, in a [`SiteBridge`].

@@ -6,7 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     BondMode, BridgeOwner, CompactString, Guard, IpsecDaemon, Name, NetworkId, Qinq, RowUuid, Shared,
-    SiteBridge, StateVersion, StoredFence, TextMap, TrunkLink, VlanPort, Vni, XapiUuid, gateway::patch_name,
+    SiteBridge, StateVersion, StoredFence, TextMap, TrunkLink, VlanPort, Vni, XapiUuid,
+    gateway::patch_name,
+    vlan_probe::{ObservedProbe, ProbeBridge, ProbeId},
 };
 
 /// A host's OVSDB at one moment. Rows that are not ours appear only as names taken and ports counted.
@@ -57,6 +59,11 @@ pub struct ObservedHost {
     pub site_bridges: BTreeMap<RowUuid, SiteBridge>,
     #[serde(default)]
     pub vlan_ports: BTreeMap<NetworkId, VlanPort>,
+    /// Ordered by id. Their ports are not listed in `bridges`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub vlan_probes: Vec<ObservedProbe>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub probe_bridge: Option<ProbeBridge>,
     /// By member. Their ports are not listed in `bridges`.
     #[serde(default)]
     pub trunk_links: Shared<BTreeMap<NetworkId, TrunkLink>>,
@@ -68,6 +75,10 @@ pub struct ObservedHost {
 }
 
 impl ObservedHost {
+    pub fn vlan_probe(&self, id: ProbeId) -> Option<&ObservedProbe> {
+        self.vlan_probes.get(self.vlan_probes.binary_search_by_key(&id, |probe| probe.id).ok()?)
+    }
+
     /// Reuses equal bridges and interfaces of an earlier picture. Both pictures then share them in memory,
     /// and comparing them is cheap.
     pub fn share(&mut self, earlier: &Self) {

@@ -9,6 +9,7 @@ use crate::{
     TunnelKind, Vni, XapiUuid,
     encryption::GUARD_MARK,
     text_map::{ColumnValue, Pair, TextMap},
+    vlan_probe::TargetProbes,
 };
 
 /// The key in `external_ids` of Bridge, Port and Interface that makes a row ours; its value is the network's
@@ -40,6 +41,7 @@ pub struct TargetBridge {
     pub forwards_bpdus: bool,
     /// Set if, and only if, its uplink port has a patch.
     pub vlan: Option<TargetVlan>,
+    pub probes: Option<Box<TargetProbes>>,
     /// The [trunk](crate::trunk) that the bridge has a link to. It has no ports then.
     pub trunk: Option<NetworkId>,
     /// By name.
@@ -335,7 +337,7 @@ pub(crate) fn base36(mut left: u32) -> impl Iterator<Item = char> {
 }
 
 /// One spelling each: no sign, no leading zeros, no capitals.
-fn from_base36(digits: &str) -> Option<u32> {
+pub(crate) fn from_base36(digits: &str) -> Option<u32> {
     let is_shortest = digits == "0" || !digits.starts_with('0');
     let is_plain = digits.bytes().all(|digit| digit.is_ascii_digit() || digit.is_ascii_lowercase());
     if is_shortest && is_plain { u32::from_str_radix(digits, 36).ok() } else { None }

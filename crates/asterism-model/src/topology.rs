@@ -1,7 +1,7 @@
 //! The choices made for a network: its VNI, the star-center of each pool, the pool-center. Replicated,
 //! sticky, and never derived again from anything else.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -27,6 +27,9 @@ pub struct Topology {
     /// The keys of the stars' tunnels while the network has a gateway.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub directed: Option<DirectedKeys>,
+    /// The hosts that [probe](crate::vlan_probe) each other through the gateway's VLAN.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub probers: BTreeSet<HostId>,
     /// The state's revision when this record last changed.
     pub revision: u64,
 }
@@ -75,6 +78,7 @@ impl Topology {
             wiring: Wiring::of(shape),
             temporary_vni: None,
             directed: None,
+            probers: BTreeSet::new(),
             revision: 0,
         }
     }
@@ -256,6 +260,9 @@ pub struct TopologyPlan {
     pub temporary_vni: Option<Vni>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub directed: Option<DirectedKeys>,
+    /// The hosts that [probe](crate::vlan_probe) each other through the gateway's VLAN.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub probers: BTreeSet<HostId>,
 }
 
 impl TopologyPlan {
@@ -269,6 +276,7 @@ impl TopologyPlan {
             wiring: Wiring::Stars,
             temporary_vni: None,
             directed: None,
+            probers: BTreeSet::new(),
         }
     }
 }

@@ -19,7 +19,8 @@ pub(crate) const MAC_TABLE_KEY: &str = "mac-table-size";
 
 /// The keys of `Port.other_config` that exempt a port from multicast snooping. Without them a switch sends no
 /// membership report into a tunnel, so other hosts never learn of a group's members.
-pub(crate) const SNOOPING_KEYS: [&str; 2] = ["mcast-snooping-flood", "mcast-snooping-flood-reports"];
+pub(crate) const SNOOPING_KEYS: [&str; 2] = [FLOOD_KEY, "mcast-snooping-flood-reports"];
+pub(crate) const FLOOD_KEY: &str = "mcast-snooping-flood";
 
 /// The settings of a network's bridge.
 pub(crate) fn settings(replica: &Replica, schema: &Schema, bridge: &Row) -> BridgeSettings {

@@ -8,12 +8,13 @@ use asterism_model::{
 };
 
 use crate::{
-    forwarding::BPDU_KEY,
+    forwarding::{BPDU_KEY, FLOOD_KEY},
     guests::is_of_vm,
     observe::{carried, is_ours, network},
     replica::Replica,
     row::Row,
     schema::Table,
+    vlan_probe::is_probe_bridge,
 };
 
 /// `Interface.type` of NICs.
@@ -36,16 +37,29 @@ pub(crate) fn site_bridges(replica: &Replica) -> BTreeMap<RowUuid, SiteBridge> {
             accepts_bpdus: bridge.get("other_config", BPDU_KEY) == Some("true")
                 || bridge.boolean("stp_enable")
                 || bridge.boolean("rstp_enable"),
-            nics: interfaces(&NIC_KINDS),
+            is_secure: bridge.text("fail_mode") == "secure",
+            nics: without_guests(interfaces(&NIC_KINDS)),
             internals: interfaces(&["internal"]),
         }
     };
     foreign_bridges(replica).map(|(uuid, bridge)| (uuid, read(bridge))).collect()
 }
 
+/// Containers and OpenNebula's VMs have no ids. But a veth device without a tag, or without a NIC beside it,
+/// may be the bridge's way out.
+fn without_guests(mut nics: Vec<SiteInterface>) -> Vec<SiteInterface> {
+    let is_nic = |it: &SiteInterface| !["veth", "one-"].iter().any(|prefix| it.name.starts_with(prefix));
+    if nics.iter().any(is_nic) {
+        nics.retain(|it| is_nic(it) || it.tag == 0);
+    }
+    nics
+}
+
 /// Schema: `Port`, "VLAN Configuration".
 fn site_interface((port, interface): (&Row, &Row)) -> SiteInterface {
-    let (tag, mode) = (tag(port), port.text("vlan_mode"));
+    let mode = port.text("vlan_mode");
+    // A trunk ignores its tag. That of an internal port may still name a fake bridge's VLAN.
+    let tag = if mode == "trunk" && interface.text("type") != "internal" { 0 } else { tag(port) };
     let mut vlans: BTreeSet<u16> = port.integers("trunks").filter_map(|it| it.try_into().ok()).collect();
     if mode == "access" || mode.is_empty() && tag != 0 {
         vlans = [tag].into();
@@ -64,26 +78,31 @@ fn site_interface((port, interface): (&Row, &Row)) -> SiteInterface {
 pub(crate) fn vlan_ports(replica: &Replica) -> BTreeMap<NetworkId, VlanPort> {
     let ports = foreign_bridges(replica).flat_map(|(uuid, bridge)| {
         replica.referred(bridge, "ports", Table::Port).filter_map(move |(port, row)| {
-            let network = vlan_port_of(replica, row)?;
-            let place =
-                VlanPlace { bridge: uuid, bridge_name: bridge.text("name").to_owned(), tag: tag(row) };
-            Some((network, VlanPort { port, place }))
+            Some((vlan_port_of(replica, bridge, row)?, VlanPort { port, place: place(uuid, bridge, row) }))
         })
     });
     ports.collect()
 }
 
 /// The network whose correct VLAN port this is.
-pub(crate) fn vlan_port_of(replica: &Replica, port: &Row) -> Option<NetworkId> {
+pub(crate) fn vlan_port_of(replica: &Replica, bridge: &Row, port: &Row) -> Option<NetworkId> {
     let network = network(port)?;
-    let (name, mut interfaces) =
-        (vlan_port_name(network), replica.referred(port, "interfaces", Table::Interface));
-    let is_correct = port.text("name") == name
+    let gets_multicast =
+        !bridge.boolean("mcast_snooping_enable") || port.get("other_config", FLOOD_KEY) == Some("true");
+    (gets_multicast && is_access_patch(replica, port, &vlan_port_name(network), &patch_name(network)))
+        .then_some(network)
+}
+
+pub(crate) fn is_access_patch(replica: &Replica, port: &Row, name: &str, peer: &str) -> bool {
+    let mut interfaces = replica.referred(port, "interfaces", Table::Interface);
+    port.text("name") == name
         && port.text("vlan_mode") == "access"
         && !port.boolean("protected")
-        && interfaces
-            .all(|(_, interface)| is_patch(interface, &name, &patch_name(network)) && !runs_bfd(interface));
-    is_correct.then_some(network)
+        && interfaces.all(|(_, interface)| is_patch(interface, name, peer) && !runs_bfd(interface))
+}
+
+pub(crate) fn place(uuid: RowUuid, bridge: &Row, port: &Row) -> VlanPlace {
+    VlanPlace { bridge: uuid, bridge_name: bridge.text("name").to_owned(), tag: tag(port) }
 }
 
 pub(crate) fn is_patch(interface: &Row, name: &str, peer: &str) -> bool {
@@ -97,7 +116,7 @@ pub(crate) fn runs_bfd(interface: &Row) -> bool {
 }
 
 fn foreign_bridges(replica: &Replica) -> impl Iterator<Item = (RowUuid, &Row)> {
-    replica.rows(Table::Bridge).filter(|(_, bridge)| carried(bridge).is_none())
+    replica.rows(Table::Bridge).filter(|(_, bridge)| carried(bridge).is_none() && !is_probe_bridge(bridge))
 }
 
 fn tag(port: &Row) -> u16 {

@@ -44,6 +44,7 @@ pub mod traffic;
 pub mod transaction;
 mod trunk;
 pub mod value;
+mod vlan_probe;
 
 pub use asterism_model::Backoff;
 pub use check::{CheckError, check};

@@ -27,6 +27,7 @@ use crate::{
     schema::{Schema, Table},
     secret::without_secret,
     trunk::{member_of_end, qinq, trunk_links},
+    vlan_probe::{is_probe_bridge, probe_bridge, probe_of, vlan_probes},
 };
 
 /// The only VLAN in `Port.trunks` of a blocked port. IEEE 802.1Q reserves it, so no VM's traffic has it. The
@@ -65,6 +66,8 @@ pub fn observe(replica: &Replica, schema: &Schema, picture: u64) -> Option<Obser
         pool_bridges: pool_bridges(replica),
         site_bridges: site_bridges(replica),
         vlan_ports: vlan_ports(replica),
+        vlan_probes: vlan_probes(replica, schema),
+        probe_bridge: probe_bridge(replica),
         trunk_links: trunk_links(replica).into(),
         qinq: qinq(row, schema),
         foreign_names: view.foreign_names(),
@@ -237,8 +240,10 @@ impl View<'_> {
                 .collect(),
             ports: ports
                 .into_iter()
-                .filter(|(_, port)| is_ours(port) && member_of_end(port).is_none())
-                .filter(|(_, port)| network.is_some() || vlan_port_of(self.replica, port).is_none())
+                .filter(|(_, port)| {
+                    is_ours(port) && member_of_end(port).is_none() && probe_of(port).is_none()
+                })
+                .filter(|(_, port)| network.is_some() || vlan_port_of(self.replica, row, port).is_none())
                 .map(|(uuid, port)| (uuid, self.port(row, port)))
                 .collect(),
         }
@@ -325,7 +330,9 @@ impl View<'_> {
     /// a row.
     fn foreign_names(&self) -> BTreeSet<String> {
         let mut ours: BTreeSet<RowUuid> = BTreeSet::new();
-        for (uuid, bridge) in self.replica.rows(Table::Bridge).filter(|(_, row)| carried(row).is_some()) {
+        for (uuid, bridge) in
+            self.replica.rows(Table::Bridge).filter(|(_, row)| carried(row).is_some() || is_probe_bridge(row))
+        {
             ours.insert(uuid);
             for (uuid, port) in
                 self.ports(bridge).filter(|(_, port)| port.text("name") == bridge.text("name"))
@@ -375,7 +382,7 @@ fn observe_interface(row: &Row) -> ObservedInterface {
 /// forward if the peer signals that its concatenated path is down; the signalling end forwards. `flap_count`
 /// counts each change of `forwarding`, including the first. At 0 the session was never up, so its state is no
 /// evidence about the peer.
-fn bfd_state(row: &Row) -> BfdState {
+pub(crate) fn bfd_state(row: &Row) -> BfdState {
     let status = |key| row.get("bfd_status", key);
     match (status("state"), status("forwarding"), status("flap_count")) {
         // The switch could not make the tunnel, and has said so.

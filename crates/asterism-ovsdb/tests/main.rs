@@ -10,6 +10,7 @@ mod dialect;
 mod encryption;
 mod fault;
 mod fixture;
+mod gateway;
 mod picture;
 mod plugin;
 mod pool_bridge;

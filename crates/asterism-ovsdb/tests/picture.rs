@@ -107,6 +107,7 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
             name: name.into(),
             datapath_type: String::new(),
             accepts_bpdus: false,
+            is_secure: false,
             nics: Vec::new(),
             internals: vec![own],
         };
@@ -140,6 +141,8 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
         trunk_links: Default::default(),
         qinq: Default::default(),
         vlan_ports: BTreeMap::new(),
+        vlan_probes: Vec::new(),
+        probe_bridge: None,
     }
 }
 

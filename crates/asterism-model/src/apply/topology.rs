@@ -118,6 +118,7 @@ impl NetworkState {
             wiring: plan.wiring,
             temporary_vni: plan.temporary_vni,
             directed: plan.directed,
+            probers: plan.probers.clone(),
             revision: before.map_or(0, |topology| topology.revision),
         }
     }

@@ -54,6 +54,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ("record_protected_ports", "protected-ports h7 missing epoch=9"),
     ("create_network_mesh", "network n9 p1 shape=mesh"),
     ("update_network_stars", "update n1 shape=stars"),
+    ("adopt_topology_probers", "adopt epoch=3 based=9 n1:vni=7:probers=h1+h3"),
     ("adopt_topology_mesh", "adopt epoch=3 based=9 n1:vni=7:wiring=mesh:temporary=9 n2:vni=8:wiring=probing"),
     ("record_guard", "guard h7 present epoch=9"),
     ("record_guard_certificate", "guard h7 present certificate=hv-a epoch=9"),

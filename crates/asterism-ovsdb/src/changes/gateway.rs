@@ -1,33 +1,41 @@
 //! Writes the patch interfaces of a gateway.
 
 use asterism_model::{
-    Beacon, NetworkId, VlanPlace,
+    Beacon, CompactString, NetworkId, VlanPlace,
     gateway::{announcer_name, patch_name, vlan_port_name},
 };
 use serde_json::{Value, json};
 
 use super::{Builder, ChangeRefusal, mark};
-use crate::{schema::Table, value::map_json};
+use crate::{forwarding::FLOOD_KEY, schema::Table, value::map_json};
 
 impl Builder<'_> {
-    /// An access port drops tagged frames, so guests reach no other VLAN.
+    /// A flush also deletes the multicast groups that a snooping bridge has learned, so the port gets all.
     pub(super) fn add_vlan_port(
         &mut self,
         network: NetworkId,
         place: &VlanPlace,
     ) -> Result<(), ChangeRefusal> {
+        let row = json!({ "other_config": map_json([(FLOOD_KEY, "true")]) });
+        self.add_access_patch(network, &[vlan_port_name(network), patch_name(network)], place, row)
+    }
+
+    /// An access port drops frames whose outer tag names a VLAN.
+    pub(super) fn add_access_patch(
+        &mut self,
+        network: NetworkId,
+        [name, peer]: &[CompactString; 2],
+        place: &VlanPlace,
+        mut row: Value,
+    ) -> Result<(), ChangeRefusal> {
         self.require(Table::Port, "vlan_mode")?;
         self.check_name(Table::Bridge, place.bridge, &place.bridge_name);
-        let name = vlan_port_name(network);
-        let interface = self.insert(Table::Interface, &name, patch(network, &name, &patch_name(network)));
-        let row = json!({
-            "name": name,
-            "interfaces": interface,
-            "external_ids": mark(network),
-            "tag": place.tag,
-            "vlan_mode": "access",
-        });
-        let adding = json!([["ports", "insert", self.insert(Table::Port, &name, row)]]);
+        row["name"] = json!(name);
+        row["interfaces"] = self.insert(Table::Interface, name, patch(network, name, peer));
+        row["external_ids"] = mark(network);
+        row["tag"] = json!(place.tag);
+        row["vlan_mode"] = json!("access");
+        let adding = json!([["ports", "insert", self.insert(Table::Port, name, row)]]);
         self.mutate(format!("adding port {name}"), Table::Bridge, place.bridge, adding);
         Ok(())
     }

@@ -13,7 +13,7 @@
 //! `Open_vSwitch`).
 //!
 //! *Invariant:* a diff that names a foreign row is refused. There are three exceptions: our port may be
-//! removed from a foreign bridge, a gateway's VLAN port is added to one, and the rows of Xen Orchestra's
+//! removed from a foreign bridge, a gateway's access ports are added to one, and the rows of Xen Orchestra's
 //! plugin on the bridge of an adopted network are taken over.
 
 mod bridge;
@@ -21,6 +21,7 @@ mod gateway;
 mod plugin_rows;
 mod port;
 mod trunk;
+mod vlan_probe;
 
 use std::collections::BTreeSet;
 
@@ -126,6 +127,7 @@ impl Builder<'_> {
         for (network, place) in &diff.add_vlan_ports {
             self.add_vlan_port(*network, place)?;
         }
+        self.change_probes(&diff.change_probes)?;
         self.add_trunk_links(diff)?;
         for (member, end) in &diff.flush_link_ends {
             self.flush_link_end(*member, end)?;

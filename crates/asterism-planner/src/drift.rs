@@ -5,6 +5,7 @@ use asterism_model::{
     gateway::{patch_name, vlan_port_name},
     target::bridge_name,
     trunk::tag_of,
+    vlan_probe::{PROBE_BRIDGE, ProbeChange},
 };
 
 use crate::{Targets, diff::diff};
@@ -35,6 +36,16 @@ pub fn drift(targets: &Targets<'_>, host: HostId, picture: &ObservedHost) -> Dri
     }
 }
 
+fn probe_line(change: &ProbeChange) -> String {
+    match change {
+        ProbeChange::AddBridge { .. } => format!("+ bridge {PROBE_BRIDGE}"),
+        ProbeChange::RepairBridge { .. } => format!("~ bridge {PROBE_BRIDGE}"),
+        ProbeChange::RemoveBridge(_) => format!("- bridge {PROBE_BRIDGE}"),
+        ProbeChange::AddSiteEnd(id, place) => format!("+ port {} on {}", id.names()[0], place.bridge_name),
+        ProbeChange::AddSessionEnd(id, _) => format!("+ port {} on {PROBE_BRIDGE}", id.names()[1]),
+    }
+}
+
 /// Describes a diff, one row per line.
 pub fn lines(diff: &HostDiff) -> Vec<String> {
     let mut lines = Vec::new();
@@ -50,6 +61,7 @@ pub fn lines(diff: &HostDiff) -> Vec<String> {
             .iter()
             .map(|(network, it)| format!("+ port {} on {}", vlan_port_name(*network), it.bridge_name)),
     );
+    lines.extend(diff.change_probes.iter().map(probe_line));
     for (member, trunk) in &diff.add_trunk_links {
         lines.push(format!(
             "+ patch ports between {} and {}, tag {}",

@@ -12,7 +12,7 @@ use asterism_model::{
 
 use crate::{
     Evidence, HealthTimeouts, Tick, Verdict, Verdicts,
-    gateway::{self, Obstacle},
+    gateway::{self, Obstacle, Proof, Vlan},
 };
 
 /// The roles of each host, and the number of networks that each pool is the center of.
@@ -98,6 +98,7 @@ pub struct Failure {
 /// The input for the elections of one network.
 #[derive(Clone, Copy)]
 pub struct Election<'a> {
+    pub state: &'a NetworkState,
     pub network: NetworkId,
     /// With its pool.
     pub gateway: Option<(PoolId, &'a Gateway)>,
@@ -131,8 +132,21 @@ impl Election<'_> {
 
     /// Why a host of the gateway's pool can't be the gateway, if it shows that.
     pub fn vlan_obstacle(&self, host: &Host) -> Option<Obstacle> {
+        self.vlan(host)?.err()
+    }
+
+    /// Whether the host has an obstacle, and its proof. Lower is better.
+    pub fn vlan_rank(&self, host: &Host) -> (bool, Proof) {
+        match self.vlan(host) {
+            Some(Ok(vlan)) => (false, vlan.proof),
+            found => (found.is_some(), Proof::Missing),
+        }
+    }
+
+    /// `None` unless the host answers, and is in the gateway's pool.
+    pub fn vlan(&self, host: &Host) -> Option<Result<Vlan, Obstacle>> {
         let (_, wanted) = self.gateway.filter(|(pool, _)| *pool == host.pool)?;
-        gateway::examine(self.network, wanted, host, self.evidence)?.err()
+        gateway::examine(self.state, self.network, wanted, host, self.evidence)
     }
 
     /// Why a host must be replaced: it is dead or unreachable, or it can't have the network's bridge. `None`
@@ -172,7 +186,7 @@ impl Election<'_> {
         penalty: impl Fn(HostId) -> usize,
     ) -> Option<HostId> {
         let able = hosts.iter().filter(|host| Some(host.id) != except && self.eligibility(host).is_ok());
-        able.min_by_key(|host| (self.vlan_obstacle(host).is_some(), penalty(host.id), self.load.score(host)))
+        able.min_by_key(|host| (self.vlan_rank(host), penalty(host.id), self.load.score(host)))
             .map(|host| host.id)
     }
 }

@@ -12,7 +12,7 @@ use asterism_model::{
 
 use crate::{
     Tick,
-    evidence::{Arrival, Assumptions, Member, TunnelEvidence, TunnelTable},
+    evidence::{Arrival, Assumptions, Member, ProbeTable, TunnelEvidence, TunnelTable},
     loop_guard::{Layout, Layouts},
 };
 
@@ -27,6 +27,7 @@ pub struct Picture {
     /// The peers of all tunnels with their addresses, sorted and unique.
     ends: Vec<(HostId, IpAddr)>,
     table: Arc<TunnelTable>,
+    probes: ProbeTable,
 }
 
 /// Our rows on one bridge.
@@ -91,7 +92,8 @@ impl Picture {
         let active = contents.iter().flat_map(|contents| &contents.active).copied();
         let table = before.map(|before| Arc::clone(&before.table)).unwrap_or_default();
         let table = Arc::new(table.next(reports.collect(), active, arrival));
-        Self { shown, contents, places, ends, table }
+        let probes = ProbeTable::next(before.map(Self::probes), &shown, arrival);
+        Self { shown, contents, places, ends, table, probes }
     }
 
     fn places_of(&self, network: NetworkId) -> impl Iterator<Item = &(NetworkId, usize, RowUuid)> {
@@ -101,6 +103,10 @@ impl Picture {
 
     pub fn tunnels(&self) -> &Arc<TunnelTable> {
         &self.table
+    }
+
+    pub fn probes(&self) -> &ProbeTable {
+        &self.probes
     }
 
     /// The picture as the host sent it.
@@ -160,6 +166,15 @@ impl Picture {
     /// The networks whose bond may change again once the switch has applied the rows.
     pub fn unfinished(&self) -> impl Iterator<Item = NetworkId> {
         self.contents.iter().flat_map(|contents| &contents.unfinished).copied()
+    }
+
+    /// The networks with one end of a pair of patch ports. The other follows once the switch has applied the
+    /// rows.
+    pub fn half_patched(&self) -> impl Iterator<Item = NetworkId> {
+        let patches = self.wired_bridges().flat_map(|(_, bridge)| bridge.ports.values());
+        let patched = patches.filter_map(|port| port.patch.and(port.network));
+        let probes = self.vlan_probes.iter().filter(|probe| probe.ends.contains(&None));
+        patched.filter(|id| !self.vlan_ports.contains_key(id)).chain(probes.map(|probe| probe.id.network))
     }
 }
 
@@ -250,7 +265,7 @@ impl Deref for Picture {
 
 impl PartialEq for Picture {
     fn eq(&self, other: &Self) -> bool {
-        self.shown == other.shown && self.table == other.table
+        self.shown == other.shown && self.table == other.table && self.probes == other.probes
     }
 }
 

@@ -7,6 +7,7 @@ use asterism_model::{
     PortRole, PrivateNetwork, Protection, TargetBridge, TargetPort, Topology, Tunnel, TunnelKind,
     target::{tunnel_name, uplink_name},
     trunk::is_trunk,
+    vlan_probe::TargetProbes,
 };
 
 use crate::{
@@ -14,6 +15,7 @@ use crate::{
     gateway,
     links::{Fabric, UplinkPeers},
     participants::Participants,
+    timing,
 };
 
 /// Everything that Asterism wants on a host. It depends on the state alone, so all replicas of one version
@@ -97,13 +99,27 @@ impl<'a> Targets<'a> {
             mtu: network.mtu,
             forwards_bpdus: true,
             trunk: network.trunk,
+            probes: self.probes(host, network),
             vlan: network
                 .gateway
                 .as_ref()
                 .filter(|_| ports.iter().any(|port| port.has_patch))
-                .map(|it| gateway::wanted(network.id, it, host)),
+                .map(|it| gateway::wanted(self.members.state(), network.id, it, host)),
             ports: ports.into_iter().map(|port| (port.name.clone(), port)).collect(),
         }
+    }
+
+    fn probes(&self, host: &Host, network: &PrivateNetwork) -> Option<Box<TargetProbes>> {
+        let state = self.members.state();
+        let (_, wanted) = state.gateway_of(network).filter(|(pool, _)| *pool == host.pool)?;
+        let probers =
+            &state.topologies().get(&network.id).filter(|it| it.probers.contains(&host.id))?.probers;
+        Some(Box::new(TargetProbes {
+            vlan: gateway::wanted(state, network.id, wanted, host),
+            cluster: state.cluster()?.id,
+            peers: probers.iter().copied().filter(|peer| *peer != host.id).collect(),
+            interval_ms: timing::PROBE_INTERVAL_MS.max(host.min_bfd_ms),
+        }))
     }
 
     fn ports(&self, host: &Host, network: &PrivateNetwork, fabric: &Fabric<'_>) -> Vec<TargetPort> {

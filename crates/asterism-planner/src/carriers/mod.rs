@@ -51,6 +51,7 @@ impl Targets<'_> {
                 let port = TargetPort::plain(PortRole::Carrier, tunnel);
                 let bridge = bridges.entry(network).or_insert_with(|| TargetBridge {
                     vlan: None,
+                    probes: None,
                     trunk: None,
                     name: bridge_name(network),
                     network,

@@ -47,8 +47,20 @@ impl Differ<'_> {
                 self.result.diff.remove_ports.push(PortRemoval { bridge, bridge_name, port: *port, name });
             }
         }
+        wanted.retain(|network, place| !self.is_moving(*network, place));
         wanted.keys().for_each(|network| self.result.scope.add(*network));
         self.result.diff.add_vlan_ports.extend(wanted);
+    }
+
+    /// Whether the switch may still have the VLAN port in another bridge. If it removed and added the port in
+    /// one step, it would often leave the patch unconnected.
+    fn is_moving(&self, network: NetworkId, place: &VlanPlace) -> bool {
+        let name = vlan_port_name(network);
+        let mut ports = self.observed.bridges.values().flat_map(|bridge| bridge.ports.values());
+        match self.result.diff.remove_ports.iter().find(|removal| removal.name == name) {
+            Some(removal) => removal.bridge != place.bridge,
+            None => self.observed.lags && ports.any(|port| port.patch.and(port.network) == Some(network)),
+        }
     }
 
     /// Whether the uplink gets a patch, or a tunnel beside its patch. Its bond then announces all learned

@@ -26,6 +26,7 @@ mod gateway;
 mod matching;
 mod mesh;
 mod trunk;
+mod vlan_probe;
 
 /// The necessary changes, and those that are impossible.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -112,6 +113,7 @@ pub fn diff_within(scope: &Scope, target: &HostTarget, observed: &ObservedHost) 
     let vlans = if has_patches { differ.locate_vlans(target.to_mut()) } else { BTreeMap::new() };
     differ.run(scope, &target);
     differ.compare_vlan_ports(scope, vlans);
+    differ.compare_probes(scope, &target);
     differ.compare_trunk_links(scope, &target);
     differ.result
 }

@@ -10,9 +10,11 @@ use asterism_model::{BfdState, HostId, NetworkId, Vni};
 
 use crate::{FlapDamping, HealthTimeouts, Picture, Tick, scope::Scope};
 
+mod probes;
 mod tunnels;
 mod view;
 
+pub use probes::{ProbeEvidence, ProbePhase, ProbeTable, suspicions};
 pub use tunnels::{Arrival, Assumption, Assumptions, Basis, Member, TunnelEvidence, TunnelTable};
 pub(crate) use view::View;
 

@@ -104,6 +104,11 @@ impl<'a> View<'a> {
             .is_some_and(|port| port.interfaces.is_empty() || self.active() == Some(Member::Patch))
     }
 
+    /// Whether one of its probes through a gateway's VLAN is up.
+    pub fn hears_vlan(self) -> bool {
+        self.picture.probes().of(self.network).any(|(_, probe)| probe.is_up())
+    }
+
     /// The working tunnel to which its bond could be moved, if it sends into a gateway's VLAN.
     pub fn tunnel_beside_patch(self) -> Option<HostId> {
         if self.active() != Some(Member::Patch) || !self.has_bond_primary() {

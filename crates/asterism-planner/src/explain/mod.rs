@@ -73,6 +73,7 @@ pub fn explain<'a>(
     let verdicts = judge(state, evidence, timeouts, now);
     let load = Load::of(state);
     let election = Election {
+        state,
         network: network.id,
         gateway: state.gateway_of(network),
         evidence,
@@ -107,7 +108,7 @@ pub fn explain<'a>(
             })
             .collect();
         let score = |candidate: &Candidate| {
-            members.get(candidate.host).map(|host| (election.vlan_obstacle(host).is_some(), load.score(host)))
+            members.get(candidate.host).map(|host| (election.vlan_rank(host), load.score(host)))
         };
         candidates.sort_by_key(|candidate| (!candidate.may_be_elected, score(candidate)));
         let star = topology.and_then(|topology| topology.stars.get(pool));

@@ -1,14 +1,20 @@
 //! Tells whether a gateway works on its hosts.
 
 mod admission;
+mod binding;
 mod place;
+mod proof;
 
-use asterism_model::{Gateway, Host, HostId, NetworkId, PrivateNetwork, Shape, Topology};
+use asterism_model::{Gateway, Host, HostId, NetworkId, NetworkState, PrivateNetwork, Shape, Topology};
 
 use crate::{Evidence, links::Fabric};
 pub use admission::{Admission, check_move};
+pub use binding::Source;
+pub(crate) use binding::missing_bindings;
 pub use place::{Obstacle, Vlan};
 pub(crate) use place::{locate, wanted};
+pub use proof::Proof;
+pub(crate) use proof::{Contact, Probes};
 
 /// The root or its standby, as one end of a gateway.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,7 +32,10 @@ pub struct End {
 pub fn ends(fabric: &Fabric<'_>, evidence: &Evidence) -> Vec<End> {
     let network = fabric.network();
     let end = |host: &Host| {
-        let vlan = network.gateway.as_ref().and_then(|gateway| examine(network.id, gateway, host, evidence));
+        let vlan = network
+            .gateway
+            .as_ref()
+            .and_then(|gateway| examine(fabric.state(), network.id, gateway, host, evidence));
         let view = evidence.view(network.id, host.id);
         let port = view.and_then(|view| view.patch_port());
         let shown = view.and_then(|view| view.picture.vlan_ports.get(&network.id)).filter(|_| port.is_some());
@@ -50,30 +59,48 @@ pub(crate) fn bfd_interval(shape: Shape, topology: &Topology, ends: [HostId; 2],
     }
 }
 
-/// Whether a host has the VLAN, with a link; `None` if it does not answer.
+/// Whether a host has the VLAN, by its rows, link and probes; `None` if it does not answer.
 pub(crate) fn examine(
+    state: &NetworkState,
     network: NetworkId,
     gateway: &Gateway,
     host: &Host,
     evidence: &Evidence,
 ) -> Option<Result<Vlan, Obstacle>> {
-    Some(match locate(&wanted(network, gateway, host), evidence.pictures.get(&host.id)?) {
+    Some(match locate(&wanted(state, network, gateway, host), evidence.pictures.get(&host.id)?) {
         Ok(vlan) if !vlan.has_link => Err(Obstacle::NoLink { bridge: vlan.place.bridge_name }),
-        found => found,
+        Ok(vlan) => {
+            Probes { evidence, network }.proof(host.id, &vlan.place).map(|proof| Vlan { proof, ..vlan })
+        }
+        Err(obstacle) => Err(obstacle),
     })
 }
 
-/// The problem and its remedy, if the VLAN has larger frames than the network.
-pub(crate) fn mtu_shortfall(network: &PrivateNetwork, vlan: &Vlan) -> Option<[String; 2]> {
-    let (name, own, mtu) = (&network.name, network.mtu, vlan.mtu.filter(|mtu| *mtu > network.mtu)?);
+/// The problem and its remedy, if one side has larger frames than the other.
+pub(crate) fn mtu_mismatch(network: &PrivateNetwork, vlan: &Vlan) -> Option<[String; 2]> {
+    let (name, own, mtu) = (&network.name, network.mtu, vlan.mtu.filter(|mtu| *mtu != network.mtu)?);
+    let (source, step) = match mtu.checked_sub(own) {
+        Some(missing) => ("there", format!("raise the transports' MTU by {missing}")),
+        None => ("its VMs", "lower the VMs' MTU".into()),
+    };
     Some([
         format!(
-            "network {name}: its MTU is {own}, and that of its VLAN {mtu}: larger packets from there are lost"
+            "network {name}: its MTU is {own}, and that of its VLAN {mtu}: larger packets from {source} are lost"
         ),
         format!(
-            "give the machines on the VLAN MTU {own}, or raise the transports' MTU by {} and run `asterctl \
-             network update {name} --mtu {mtu}`",
-            mtu - own
+            "give the machines on the VLAN MTU {own}, or {step} and run `asterctl network update {name} --mtu {mtu}`"
         ),
     ])
+}
+
+/// What the operator should know before confirming a gateway.
+fn warning_for(network: &PrivateNetwork, vlan: &Vlan) -> Option<String> {
+    let tags = vlan.is_native.then(|| {
+        format!(
+            "network {}: if its VLAN leaves the NIC untagged, guests can send tagged frames to the site's switch; \
+             allow no other VLAN on those ports",
+            network.name
+        )
+    });
+    mtu_mismatch(network, vlan).into_iter().flatten().chain(tags).reduce(|all, part| format!("{all}; {part}"))
 }

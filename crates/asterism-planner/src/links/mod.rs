@@ -11,7 +11,8 @@ use std::{
 };
 
 use asterism_model::{
-    Drain, DrainExtent, Host, HostId, PoolId, PrivateNetwork, Rank, Shape, Star, Topology, Uplinks, Wiring,
+    Drain, DrainExtent, Host, HostId, NetworkState, PoolId, PrivateNetwork, Rank, Shape, Star, Topology,
+    Uplinks, Wiring,
 };
 
 use crate::participants::Participants;
@@ -35,6 +36,10 @@ impl<'a> Fabric<'a> {
     /// The network with the given choices, which need not be the current ones.
     pub fn with(members: &'a Participants<'a>, network: &'a PrivateNetwork, topology: &'a Topology) -> Self {
         Self { members, network, topology, roots: OnceCell::new() }
+    }
+
+    pub(crate) fn state(&self) -> &'a NetworkState {
+        self.members.state()
     }
 
     pub fn topology(&self) -> &'a Topology {

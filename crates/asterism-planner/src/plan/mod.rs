@@ -153,6 +153,11 @@ impl<'a> Planner<'a> {
             topology.to_mut().directed = directed;
             self.vnis.extend(topology.vnis());
         }
+        let probers = self.succession(network, topology).probers();
+        if probers != topology.probers {
+            round.has_changed = true;
+            topology.to_mut().probers = probers;
+        }
         if topology.is_mesh() {
             return round;
         }
@@ -206,6 +211,7 @@ impl<'a> Planner<'a> {
     fn succession<'b>(&'b self, network: &'b PrivateNetwork, topology: &'b Topology) -> Succession<'b> {
         let Self { evidence, verdicts, timeouts, now, load, members, .. } = self;
         let election = Election {
+            state: self.state,
             network: network.id,
             gateway: self.state.gateway_of(network),
             evidence,
@@ -255,6 +261,7 @@ pub fn to_plan(topology: Topology) -> TopologyPlan {
         wiring: topology.wiring,
         temporary_vni: topology.temporary_vni,
         directed: topology.directed,
+        probers: topology.probers,
     }
 }
 
@@ -270,6 +277,7 @@ fn differs(before: &Topology, planned: &TopologyPlan) -> bool {
         || before.pool_center.as_ref().map(|choice| choice.holder)
             != planned.pool_center.map(|(pool, _)| pool)
         || before.directed != planned.directed
+        || before.probers != planned.probers
         || before.next_pool != planned.next_pool
         || !stars_before.eq(stars_planned)
 }

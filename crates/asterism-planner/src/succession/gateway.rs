@@ -32,11 +32,13 @@ impl Succession<'_> {
         self.election.gateway.map(|(pool, _)| pool).or(self.network.preferred_pool)
     }
 
-    /// Why `host` lacks the VLAN, unless `other` lacks it too.
+    /// Why `host` lacks the VLAN, unless `other` lacks it too. Probes count only between hosts that have them.
     pub(super) fn vlan_deficit(&self, host: HostId, other: HostId) -> Option<Obstacle> {
         self.election.gateway?;
         let obstacle = |host| self.election.vlan_obstacle(self.host(host)?);
-        obstacle(host).filter(|_| obstacle(other).is_none())
+        let counts =
+            |it: &Obstacle| !matches!(it, Obstacle::Silent { .. }) || self.topology.probers.contains(&other);
+        obstacle(host).filter(|it| counts(it) && obstacle(other).is_none())
     }
 
     /// The host that should replace a center without the VLAN.

@@ -25,7 +25,8 @@
 //! | all traffic has left `c`, and the change has settled | `c` := `g`; `s` := the old `c` if dual, without tunnels to hosts below; else none |
 //!
 //! In a gateway's pool, hosts with the VLAN come first for `g` and `s`. If `c` lacks it and `s` has it, they
-//! exchange their roles at once. That pool is the preferred pool-center.
+//! exchange their roles at once. A planned move waits until probes prove the VLAN of `g`. That pool is the
+//! preferred pool-center.
 //!
 //! The pool-center moves from pool `a` to pool `b` (the preferred pool is back, or `move-pool-center`):
 //!
@@ -48,6 +49,7 @@ mod cut_off;
 mod gateway;
 mod inheritance;
 mod pool_center;
+mod probers;
 mod star;
 mod tunnel_states;
 

@@ -182,7 +182,7 @@ impl Succession<'_> {
             }
             let standing = |host| match self.vlan_deficit(preferred, center) {
                 Some(obstacle) => Err(obstacle.to_string()),
-                None => self.election.eligibility(host),
+                None => self.with_proof(host, center, self.election.eligibility(host)?),
             };
             let why = match self.host(preferred).map(standing) {
                 Some(Ok(since)) if is_disabled || self.election.is_back(since) => {
@@ -319,7 +319,7 @@ impl Succession<'_> {
 
     /// The successor is the standby.
     fn hand_over(&self, pool: PoolId, star: &mut Star, center: &Host, standby: &Host) -> Option<Wait> {
-        if let Err(why) = self.election.eligibility(standby) {
+        if let Err(why) = self.election.eligibility(standby).and_then(|_| self.check_proof(center, standby)) {
             star.drained = None;
             return Some(Wait::Able { host: standby.id, why });
         }

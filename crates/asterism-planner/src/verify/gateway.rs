@@ -6,7 +6,7 @@ use super::{Inspector, Kind, Place, Severity};
 use crate::{
     Finding,
     finding::Wait,
-    gateway::{End, ends, mtu_shortfall},
+    gateway::{End, ends, mtu_mismatch},
     links::Fabric,
 };
 
@@ -14,6 +14,9 @@ impl Inspector<'_> {
     pub(super) fn inspect_gateway(&mut self, fabric: &Fabric<'_>) {
         let network = fabric.network();
         let Some((pool, gateway)) = self.state.gateway_of(network) else { return };
+        if self.inspect_binding(network, pool, gateway) {
+            return;
+        }
         let ends = ends(fabric, self.view.evidence);
         if ends.is_empty() {
             self.report_no_gateway(network, pool, gateway);
@@ -21,8 +24,9 @@ impl Inspector<'_> {
         for end in &ends {
             self.inspect_end(network, gateway, end, fabric.topology().root() == Some(end.host));
         }
+        self.inspect_proof(network, gateway, &ends);
         let mut vlans = ends.iter().filter_map(|end| end.vlan.as_ref()?.as_ref().ok());
-        if let Some([text, remedy]) = vlans.find_map(|vlan| mtu_shortfall(network, vlan)) {
+        if let Some([text, remedy]) = vlans.find_map(|vlan| mtu_mismatch(network, vlan)) {
             self.report_with(Severity::Note, Kind::Gateway, Place::network(network.id), text, remedy);
         }
     }
@@ -59,7 +63,10 @@ impl Inspector<'_> {
             _ if !is_used && network.resilience == Resilience::Single => return,
             Some(Err(obstacle)) => (severity, format!("{effect}: {label}: {obstacle}")),
             Some(Ok(_)) if end.is_ready => return self.inspect_return(network, end, is_root),
-            Some(Ok(_)) if self.is_worked_on(end.host) => {
+            Some(Ok(_))
+                if self.is_worked_on(end.host)
+                    || self.lane(end.host).is_some_and(|it| it.lags_since.is_some()) =>
+            {
                 (Severity::ComingUp, format!("is coming up on {label}"))
             }
             Some(Ok(_)) => (severity, format!("{effect}: {label} has no patch to it")),

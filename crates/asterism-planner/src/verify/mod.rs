@@ -321,3 +321,4 @@ mod shared;
 mod slowed;
 mod stars;
 mod traffic;
+mod vlan_proof;

@@ -116,7 +116,7 @@ pub enum Kind {
     SlowedBfd,
     /// Several ports have one MAC address; see [`crate::vms::DuplicateMac`].
     DuplicateMac,
-    /// The network's gateway is down, has no standby, or has a larger MTU.
+    /// The network's gateway is down, has no standby, is not proven, or has another MTU.
     Gateway,
     /// No host of a pool answers.
     PoolUnreachable,

@@ -402,5 +402,6 @@ mod removals;
 mod shared;
 mod sites;
 mod traffic;
+mod vlan_probes;
 mod vms;
 mod whatif;

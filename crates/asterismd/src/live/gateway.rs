@@ -6,7 +6,7 @@ use asterism_api::{
 };
 use asterism_model::{NetworkState, PrivateNetwork};
 use asterism_planner::{
-    gateway::{End, ends},
+    gateway::{End, Proof, ends},
     links::Fabric,
     participants::Participants,
 };
@@ -20,6 +20,9 @@ pub fn gateway(state: &NetworkState, leading: &LeadingView, network: &PrivateNet
             None => (State::Unknown, String::new()),
             Some(Err(obstacle)) => (State::Down, obstacle.to_string()),
             Some(Ok(_)) if !end.is_ready => (State::Down, "it has no patch yet".into()),
+            Some(Ok(vlan)) if vlan.proof == Proof::Disputed => {
+                (State::Unknown, "no probe passes the VLAN".into())
+            }
             Some(Ok(_)) => (if end.is_active { State::Active } else { State::Standby }, String::new()),
         };
         v1::GatewayHost { host: state.host_label(end.host), state: its.into(), problem }

@@ -70,6 +70,8 @@ pub enum Report {
     Guard(HostId),
     /// It is released, and no row has our key.
     Release(NetworkId),
+    /// The VLAN of its gateway.
+    Binding(NetworkId),
 }
 
 impl Report {
@@ -81,6 +83,7 @@ impl Report {
             Operation::RecordProtectedPorts { host, .. } => Some(Self::ProtectedPorts(host)),
             Operation::RecordGuard { host, .. } => Some(Self::Guard(host)),
             Operation::ForgetNetwork { network, .. } => Some(Self::Release(network)),
+            Operation::BindGateway { network, .. } => Some(Self::Binding(network)),
             _ => None,
         }
     }
@@ -135,6 +138,10 @@ impl Proposals {
             | Report::Uplinks(host)
             | Report::ProtectedPorts(host)
             | Report::Guard(host) => state.hosts().contains_key(host),
+            Report::Binding(network) => {
+                let gateway = state.networks().get(network).and_then(|it| it.gateway.as_ref());
+                gateway.is_some_and(|it| it.confirmed.is_none())
+            }
             Report::Release(network) => state.networks().contains_key(network),
         });
     }
@@ -224,6 +231,7 @@ mod tests {
                 is_drained: true,
             }),
             directed: None,
+            probers: BTreeSet::new(),
         };
         let changes: BTreeMap<_, _> =
             (0..4096).map(|network| (NetworkId(u32::MAX - network), plan.clone())).collect();

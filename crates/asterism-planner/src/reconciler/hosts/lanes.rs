@@ -139,13 +139,20 @@ impl Lanes {
         let answering = self.iter().filter(|(_, lane)| lane.evidence().answers());
         let pictures = answering.filter_map(|(host, lane)| Some((*host, lane.picture()?)));
         pictures.flat_map(|(host, picture)| {
-            picture.tunnels().assumptions().iter().map(move |(&(network, peer), assumption)| {
-                let what = match assumption.basis {
-                    Basis::LastState => "its switch to report again; the tunnel keeps its last state",
-                    Basis::FailedSentinel(_) => "its own BFD; the tunnel counts as down, like its sentinel",
-                };
-                Wait::new(what, assumption.until).at(host).with(peer).within(network)
-            })
+            let probes = picture.probes().deadlines().map(move |(network, until)| {
+                Wait::new("the result of a probe through the VLAN", until).at(host).within(network)
+            });
+            let tunnels =
+                picture.tunnels().assumptions().iter().map(move |(&(network, peer), assumption)| {
+                    let what = match assumption.basis {
+                        Basis::LastState => "its switch to report again; the tunnel keeps its last state",
+                        Basis::FailedSentinel(_) => {
+                            "its own BFD; the tunnel counts as down, like its sentinel"
+                        }
+                    };
+                    Wait::new(what, assumption.until).at(host).with(peer).within(network)
+                });
+            tunnels.chain(probes)
         })
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{HostId, NetworkId, NetworkState, PoolId};
 
-use crate::{Budget, links::Fabric, participants::Participants, scope::Scope};
+use crate::{Budget, gateway::wanted, links::Fabric, participants::Participants, scope::Scope};
 
 /// Never too few. A host that changed itself, or whose BFD interval changed, is compared as a whole.
 pub fn affected(
@@ -20,6 +20,7 @@ pub fn affected(
         found.compare_network(*network, &before, &after);
     }
     found.compare_hosts(&before, &after);
+    found.compare_vlans(before.state(), after.state());
     let paced = budget_after.changed(budget_before).chain(budget_before.changed(budget_after));
     found.scopes.extend(paced.map(|host| (host, Scope::All)));
     budget_after.changed_sentinels(budget_before).for_each(|(host, network)| found.add(host, network));
@@ -63,17 +64,36 @@ impl Affected {
                 }
             }
         } else if topology_of(before) != topology_of(after) {
-            // With a gateway, these roles decide about patches and BFD intervals.
+            // With a gateway, these roles decide about patches, probes and BFD intervals.
             let topologies = [before, after].map(|members| members.state().topologies().get(&id));
             for topology in topologies.into_iter().flatten().filter(|it| it.directed.is_some()) {
                 let standbys = topology.stars.values().filter_map(|star| star.standby);
-                standbys.chain(topology.root()).for_each(|host| self.add(host, id));
+                let probers = topology.probers.iter().copied();
+                standbys.chain(topology.root()).chain(probers).for_each(|host| self.add(host, id));
             }
             let pools = changed_stars(before.state(), after.state(), id);
             let [before, after] = [before, after].map(|members| ends(members, id, pools.as_deref()));
             let hosts: BTreeSet<HostId> = before.keys().chain(after.keys()).copied().collect();
             for host in hosts.into_iter().filter(|host| before.get(host) != after.get(host)) {
                 self.add(host, id);
+            }
+        }
+    }
+
+    /// Whether a host may have a patch also depends on its pool's inventory, and on the other gateways.
+    fn compare_vlans(&mut self, before: &NetworkState, after: &NetworkState) {
+        let [then, now] = [before, after].map(|state| {
+            let gateways = state.networks().values().filter_map(|it| Some((it, state.gateway_of(it)?)));
+            Vec::from_iter(gateways)
+        });
+        if now.is_empty() || then == now && before.pools() == after.pools() {
+            return;
+        }
+        for (network, (pool, gateway)) in now {
+            for host in after.hosts_of(pool) {
+                if wanted(before, network.id, gateway, host) != wanted(after, network.id, gateway, host) {
+                    self.add(host.id, network.id);
+                }
             }
         }
     }

@@ -27,6 +27,7 @@ pub fn changed(before: &ObservedHost, after: &ObservedHost) -> Scope {
     if before.lacks_protected_ports != after.lacks_protected_ports
         || before.qinq != after.qinq
         || before.site_bridges != after.site_bridges
+        || before.probe_bridge != after.probe_bridge
     {
         return Scope::All;
     }
@@ -61,6 +62,7 @@ pub fn changed(before: &ObservedHost, after: &ObservedHost) -> Scope {
         Some(mut networks) => {
             let gateways = before.vlan_ports.keys().chain(after.vlan_ports.keys());
             networks.extend(gateways.filter(|id| before.vlan_ports.get(id) != after.vlan_ports.get(id)));
+            networks.extend(unshared_probes(before, after).chain(unshared_probes(after, before)));
             let (then, now) = (&before.trunk_links, &after.trunk_links);
             if then != now {
                 networks.extend(then.keys().chain(now.keys()).filter(|id| then.get(id) != now.get(id)));
@@ -72,10 +74,19 @@ pub fn changed(before: &ObservedHost, after: &ObservedHost) -> Scope {
     }
 }
 
-/// See the names in [`asterism_model::target`], [`asterism_model::gateway`] and
-/// [`asterism_model::trunk`].
+fn unshared_probes(one: &ObservedHost, other: &ObservedHost) -> impl Iterator<Item = NetworkId> {
+    let probes = one.vlan_probes.iter();
+    probes
+        .filter(|it| !other.vlan_probe(it.id).is_some_and(|known| known.has_rows_of(it)))
+        .map(|it| it.id.network)
+}
+
+/// See the names in [`asterism_model::target`], [`asterism_model::gateway`], [`asterism_model::vlan_probe`]
+/// and [`asterism_model::trunk`].
 fn is_spelt_like_ours(name: &str) -> bool {
-    ["ast", "at", "au", "ag", "av", "an", "am", "aq"].iter().any(|prefix| name.starts_with(prefix))
+    ["ast", "at", "au", "ag", "av", "an", "am", "aq", "ap", "ab"]
+        .iter()
+        .any(|prefix| name.starts_with(prefix))
 }
 
 fn same_bridge(one: &ObservedBridge, other: &ObservedBridge) -> bool {

@@ -1,0 +1,269 @@
+//! Probes through a gateway's VLAN decide elections and verdicts.
+
+use std::time::Duration;
+
+use asterism_model::{RowUuid, SiteBridge, SiteInterface, Topology};
+
+use super::*;
+
+const NETWORK: NetworkId = NetworkId(1);
+const A: HostId = HostId(1);
+const B: HostId = HostId(2);
+const C: HostId = HostId(3);
+
+/// One pool, without a leader. `A` will be the root, and `B` its standby.
+fn pool(level: u32, hosts: u32) -> World {
+    let hosts = Vec::from_iter((1..=hosts).map(|it| format!("host p/h{it} 10.0.0.{it}"))).join("\n");
+    World::of(&format!("level {level}\npool p\n{hosts}\nnetwork n p resilience=dual gateway=p:site:120"))
+}
+
+fn started(mut world: World) -> World {
+    world.elect();
+    world.settle();
+    world
+}
+
+fn joined(hosts: u32) -> World {
+    let world = started(pool(5, hosts));
+    assert_eq!((root(&world), problems(&world)), (A, String::new()));
+    world
+}
+
+fn topology(world: &World) -> &Topology {
+    &world.state().topologies()[&NETWORK]
+}
+
+fn root(world: &World) -> HostId {
+    topology(world).root().unwrap()
+}
+
+fn elections(world: &World) -> usize {
+    let mut roots = Vec::from_iter(world.log.iter().filter_map(|it| it.topologies().get(&NETWORK)?.root()));
+    roots.dedup();
+    roots.len() - 1
+}
+
+fn problems(world: &World) -> String {
+    show(&found(world, None)).split_once('\n').unwrap().1.into()
+}
+
+#[track_caller]
+fn assert_problem(world: &World, severity: &str, text: &str) {
+    let all = problems(world);
+    assert!(all.lines().any(|line| line.starts_with(severity) && line.contains(text)), "{all}");
+}
+
+fn run(world: &mut World, milliseconds: u64) {
+    for _ in 0..milliseconds / 50 {
+        world.deliver_all();
+        world.pass(Duration::from_millis(50));
+    }
+    world.deliver_all();
+}
+
+fn edit_site(world: &mut World, host: HostId, change: impl Fn(&mut SiteBridge)) {
+    world.hosts.get_mut(&host).unwrap().edit(|rows| rows.site_bridges.values_mut().for_each(change));
+    world.changed(host);
+}
+
+#[test]
+fn a_third_host_shows_that_the_root_is_cut_off() {
+    for hosts in [3, 4, 12] {
+        let mut world = joined(hosts);
+        assert_eq!(topology(&world).probers, [A, B, C].into());
+        world.set_vlan_blocked(A, true);
+        run(&mut world, 600);
+        assert_eq!(root(&world), B);
+        world.settle();
+        assert_eq!(problems(&world), "");
+        world.set_vlan_blocked(A, false);
+        world.settle();
+        assert_eq!((elections(&world), topology(&world).probers.len()), (1, 3));
+    }
+}
+
+#[test]
+fn of_two_hosts_neither_is_blamed_without_a_row_and_the_operator_can_decide() {
+    for host in [A, B] {
+        let mut world = joined(2);
+        world.set_vlan_blocked(host, true);
+        world.settle();
+        assert_eq!(elections(&world), 0);
+        assert_problem(&world, "Broken", "no probe passes between p/h1 and p/h2");
+        world.operate("move n p/h2");
+        world.settle();
+        assert_eq!(root(&world), B);
+    }
+}
+
+#[test]
+fn a_row_decides_between_two_hosts_unless_probes_have_passed_in_spite_of_it() {
+    let secure: fn(&mut SiteBridge) = |site| site.is_secure = true;
+    let hidden_by_guest: fn(&mut SiteBridge) = |site| {
+        site.nics.push(SiteInterface { name: "vm0".into(), ..site.nics[0].clone() });
+        site.nics[0].is_up = Some(false);
+    };
+    for (change, text) in [(secure, "fail_mode=secure"), (hidden_by_guest, "eth9 has no carrier")] {
+        for (earlier_ms, blocked, expected) in [(900, A, B), (6000, B, A)] {
+            let mut world = joined(2);
+            edit_site(&mut world, A, change);
+            run(&mut world, earlier_ms);
+            assert_eq!(problems(&world), "");
+            world.set_vlan_blocked(blocked, true);
+            run(&mut world, 600);
+            assert_eq!(root(&world), expected);
+            world.settle();
+            assert_problem(&world, if blocked == A { "Degraded" } else { "Broken" }, text);
+        }
+    }
+}
+
+#[test]
+fn a_vlan_that_fails_and_returns_as_a_whole_moves_nothing() {
+    let mut world = joined(9);
+    let set = |world: &mut World, hosts: std::ops::Range<u32>, is_blocked| {
+        hosts.for_each(|host| world.set_vlan_blocked(HostId(host), is_blocked));
+    };
+    set(&mut world, 1..2, true);
+    run(&mut world, 300);
+    set(&mut world, 2..10, true);
+    world.settle();
+    assert_problem(&world, "Broken", "may be down");
+    assert_eq!(topology(&world).probers.len(), 6);
+    set(&mut world, 2..10, false);
+    run(&mut world, 3000);
+    set(&mut world, 1..2, false);
+    world.settle();
+    assert_eq!((elections(&world), problems(&world)), (0, String::new()));
+}
+
+#[test]
+fn a_new_gateway_finds_the_hosts_whose_ports_have_the_vlan() {
+    let mut world = pool(5, 5);
+    [A, B, C].into_iter().for_each(|host| world.set_vlan_blocked(host, true));
+    world.elect();
+    run(&mut world, 2000);
+    assert_problem(&world, "ComingUp", "waits for probes");
+    world.settle();
+    assert!(root(&world) > C);
+    assert_eq!((elections(&world), problems(&world)), (1, String::new()));
+}
+
+#[test]
+fn a_dead_peer_is_no_evidence_and_one_without_management_is() {
+    let mut world = joined(2);
+    world.set_alive(B, false);
+    world.settle();
+    assert_problem(&world, "Note", "is not proven");
+
+    let mut world = joined(4);
+    world.set_alive(C, false);
+    world.settle();
+    assert_eq!(topology(&world).probers, [A, B, HostId(4)].into());
+    world.set_reachable(HostId(4), false);
+    world.set_vlan_blocked(A, true);
+    run(&mut world, 600);
+    assert_eq!(root(&world), B);
+}
+
+#[test]
+fn a_new_leader_keeps_the_probes_and_acts_on_them() {
+    let mut world = joined(5);
+    let before = (topology(&world).clone(), world.hosts[&A].rows.vlan_probes.clone());
+    world.restart_database(A);
+    world.deliver_all();
+    run(&mut world, 5000);
+    world.reconnect_switch(A);
+    let mut world = started(world);
+    assert_eq!((topology(&world), &world.hosts[&A].rows.vlan_probes), (&before.0, &before.1));
+    world.set_vlan_blocked(A, true);
+    world.elect();
+    run(&mut world, 1000);
+    assert_eq!(root(&world), B);
+}
+
+#[test]
+fn a_preferred_root_returns_only_when_its_port_has_forwarded_for_some_time() {
+    for hosts in [2, 3] {
+        let mut world = joined(hosts);
+        world.operate("update n host=p:h1");
+        world.set_vlan_link(A, false);
+        world.settle();
+        world.set_vlan_blocked(A, true);
+        world.set_vlan_link(A, true);
+        for (is_blocked, time) in [(true, 30_000), (false, 9000), (true, 1000), (false, 9000)] {
+            world.set_vlan_blocked(A, is_blocked);
+            run(&mut world, time);
+            assert_eq!(root(&world), B);
+        }
+        world.settle();
+        assert_eq!((root(&world), elections(&world)), (A, 2));
+    }
+}
+
+#[test]
+fn a_move_to_a_host_whose_port_blocks_is_cancelled() {
+    let mut world = joined(5);
+    world.set_vlan_blocked(HostId(5), true);
+    world.operate("move n p/h5");
+    world.settle();
+    assert_eq!((elections(&world), problems(&world)), (0, String::new()));
+}
+
+#[test]
+fn ports_that_fail_in_turn_do_not_keep_moving_the_root() {
+    let mut world = joined(3);
+    for _ in 0..20 {
+        let host = root(&world);
+        for (is_blocked, time) in [(true, 1000), (false, 4000)] {
+            world.set_vlan_blocked(host, is_blocked);
+            run(&mut world, time);
+        }
+    }
+    assert!(elections(&world) <= 10, "{}", elections(&world));
+}
+
+#[test]
+fn without_probes_the_vlan_is_not_proven_and_rows_are_named() {
+    for (level, hosts, text) in [(5, 1, "no second host"), (4, 3, "need feature level 5")] {
+        let mut world = started(pool(level, hosts));
+        edit_site(&mut world, A, |site| (site.is_secure, site.nics[0].mtu) = (true, Some(1400)));
+        world.settle();
+        for text in [text, "fail_mode=secure", "VLAN 1400: larger packets from its VMs are lost"] {
+            assert_problem(&world, "Note", text);
+        }
+        assert!(world.hosts.values().all(|it| it.rows.probe_bridge.is_none()));
+    }
+}
+
+#[test]
+fn an_untagged_gateway_on_a_native_vlan_names_the_tag() {
+    let mut world = pool(5, 1);
+    world.operate("update n gateway=p:site");
+    edit_site(&mut world, A, |site| site.nics[0].tag = 10);
+    assert_problem(&started(world), "Broken", "add `vlan=10`");
+}
+
+#[test]
+fn ports_reach_another_bridge_only_after_the_switch_has_removed_them() {
+    let mut world = joined(2);
+    for it in world.hosts.values_mut() {
+        let other =
+            SiteBridge { name: "other".into(), ..it.rows.site_bridges.values().next().unwrap().clone() };
+        it.edit(|rows| rows.site_bridges.extend([(RowUuid(7), other)]));
+    }
+    [A, B].into_iter().for_each(|host| world.changed(host));
+    world.settle();
+    world.hosts.get_mut(&A).unwrap().is_stalled = true;
+    world.operate("update n gateway=p:other:120");
+    run(&mut world, 1000);
+    let it = world.hosts.get_mut(&A).unwrap();
+    assert!(it.rows.vlan_ports.is_empty() && it.rows.vlan_probes[0].ends[0].is_none());
+    it.is_stalled = false;
+    world.settle();
+    assert_eq!(problems(&world), "");
+
+    world.operate("update n gateway=-");
+    world.settle();
+    assert!(world.hosts.values().all(|it| it.rows.vlan_probes.is_empty() && it.rows.probe_bridge.is_none()));
+}

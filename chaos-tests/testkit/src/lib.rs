@@ -19,6 +19,7 @@ pub mod oracle;
 #[cfg(feature = "servers")]
 pub mod ovsdb_server;
 pub mod pool;
+pub mod vlan_probes;
 pub mod world;
 pub mod xapi_recording;
 

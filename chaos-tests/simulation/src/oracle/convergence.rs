@@ -89,7 +89,10 @@ impl World {
         if let Some(order) = self.orders.values().next() {
             return Err(format!("{} has not answered yet", self.machines[order.machine].label));
         }
-        if !self.fabric.is_at_rest() || self.is_anything_to_show() {
+        if !self.fabric.is_at_rest()
+            || self.machines.iter().any(|it| it.is_probe_due)
+            || self.is_anything_to_show()
+        {
             return Err("tunnels have just come up or gone down".into());
         }
         Ok(())
@@ -157,7 +160,7 @@ impl World {
         });
         for (_, machine) in others {
             let left = machine.db.rows.bridges.values().filter(|bridge| bridge.network.is_some()).count();
-            if left > 0 || !machine.db.rows.vlan_ports.is_empty() {
+            if left > 0 || !machine.db.rows.vlan_ports.is_empty() || machine.db.rows.probe_bridge.is_some() {
                 return Err(format!("{} was removed but still has {left} Asterism bridges", machine.label));
             }
         }

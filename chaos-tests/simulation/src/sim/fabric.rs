@@ -33,6 +33,7 @@ impl World {
         });
         self.survey_links();
         self.expect_turns();
+        self.expect_probe_turns();
         self.follow_bonds();
         self.judge_fabric();
         self.judge_vlans();

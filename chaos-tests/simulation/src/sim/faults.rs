@@ -98,7 +98,7 @@ kinds! {
     CutTransport "cut-transport" 5,
     /// Nothing passes between two hosts.
     CutLink "cut-link" 6,
-    /// A host's NIC for the VLANs of gateways loses its link.
+    /// A host's NIC for the VLANs of gateways loses its link, or its switch port blocks.
     LinkDown "carrier" 4,
     /// A host's database is emptied while its machine runs.
     Empty "empty" 3,
@@ -146,12 +146,21 @@ kinds! {
     PoolUnplug "pool-unplug" 3,
     /// XAPI empties `other_config` of a host's bridges, as at each start of its toolstack.
     PoolReset "pool-reset" 3,
+    /// The bridge of a gateway's VLAN gets another tag, and keeps it.
+    VlanRetag "vlan-retag" 1,
+    /// A gateway's VLAN is deleted. A new one gets its bridge's name, and perhaps its tag.
+    VlanReuse "vlan-reuse" 1,
 }
 
 impl FaultKind {
     /// Whether it is aimed at shared tunnels.
     pub fn is_of_sharing(self) -> bool {
         matches!(self, Self::EditLink | Self::PoolUnplug | Self::PoolReset)
+    }
+
+    /// Whether it changes what a gateway's bridge means.
+    pub fn is_of_vlans(self) -> bool {
+        matches!(self, Self::VlanRetag | Self::VlanReuse)
     }
 
     /// Whether it concerns only the links between sites.
@@ -180,7 +189,19 @@ impl FromStr for FaultKind {
 
 /// Plans faults of these kinds for the first phase, which ends at `until`.
 pub fn plan(seed: u64, kinds: &[FaultKind], until: Time) -> Vec<Fault> {
-    let mut rng = Rng::of(seed, "faults");
+    let (of_vlans, others): (Vec<FaultKind>, Vec<FaultKind>) =
+        kinds.iter().partition(|kind| kind.is_of_vlans());
+    let mut faults = draw(seed, "faults", &others, until);
+    // Half of the runs with gateways get these on top, since few of them find a target.
+    if others.is_empty() || seed.is_multiple_of(4) && !faults.iter().all(|fault| fault.kind.is_of_site()) {
+        faults.extend(draw(seed, "vlans", &of_vlans, until));
+        faults.sort_by_key(|fault| fault.at);
+    }
+    faults
+}
+
+fn draw(seed: u64, stream: &str, kinds: &[FaultKind], until: Time) -> Vec<Fault> {
+    let mut rng = Rng::of(seed, stream);
     let mut weighted: Vec<(u64, FaultKind)> = kinds.iter().map(|kind| (kind.weight(), *kind)).collect();
     // Only a run without other faults shows what links alone do to the pools.
     if kinds.iter().any(|kind| kind.is_of_site()) && Rng::of(seed, "sites").chance(10) {

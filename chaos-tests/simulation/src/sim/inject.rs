@@ -91,7 +91,11 @@ impl World {
                 self.rewire();
             }
             FaultKind::LinkDown => {
-                self.machines[machine].link_down.insert(number);
+                let it = &mut self.machines[machine];
+                let faults =
+                    if fault.other.is_multiple_of(2) { &mut it.link_down } else { &mut it.port_blocked };
+                faults.insert(number);
+                self.expect_probe_turns();
                 self.follow_paths();
                 self.changed(machine);
             }
@@ -123,6 +127,7 @@ impl World {
             FaultKind::EditLink => return self.edit_link(fault.place, fault.other),
             FaultKind::PoolUnplug => return side.is_some_and(|side| self.unplug_network(number, side)),
             FaultKind::PoolReset => return side.is_some_and(|side| self.reset_bridges(number, side)),
+            FaultKind::VlanRetag | FaultKind::VlanReuse => return self.change_vlan(fault),
             FaultKind::Twice => drop(self.twice.insert(number)),
             FaultKind::PoolHang => return side.is_some_and(|side| self.sides[side].hung.insert(number)),
             FaultKind::PoolRefuse => {
@@ -206,6 +211,7 @@ impl World {
     }
 
     fn repair_machine(&mut self, number: usize, machine: usize) {
+        self.unblock_port(number, machine);
         let it = &mut self.machines[machine];
         it.cut.remove(&number);
         it.slowed.remove(&number);

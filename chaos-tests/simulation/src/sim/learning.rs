@@ -183,8 +183,7 @@ impl World {
                 is_blocked: end.is_blocked,
             };
             if end.is_patch
-                && machine.switches()
-                && machine.link_down.is_empty()
+                && machine.reaches_vlans()
                 && let Some(vlan) = machine.db.rows.vlan_ports.get(&end.network)
             {
                 let (switch, port) = (Switch::Site(vlan.place.tag), RowUuid(number as u128 + 1));

@@ -11,7 +11,10 @@ use asterism_model::{
     ObservedPort, Outcome, OvsdbEndpoint, RowUuid, Shared, Stamp, StoredFence,
 };
 use asterism_planner::{Event, reconciler::ClaimOutcome};
-use asterism_testkit::host::{FakeHost, VlanColumns, apply_diff, empty, set_vlan_link};
+use asterism_testkit::{
+    host::{FakeHost, VlanColumns, apply_diff, empty, set_vlan_link},
+    vlan_probes::ProbeStates,
+};
 
 use super::{
     Breakage, Time,
@@ -42,6 +45,10 @@ pub struct Machine {
     pub cut: BTreeSet<usize>,
     /// Faults that take the link of its NIC for the VLANs down.
     pub link_down: BTreeSet<usize>,
+    /// Faults that block its port in the site's switch, and leave the link up.
+    pub port_blocked: BTreeSet<usize>,
+    pub probes: ProbeStates,
+    pub is_probe_due: bool,
     pub slowed: BTreeSet<usize>,
     /// When the last message arrives that a fault has delayed.
     pub delayed_until: Time,
@@ -93,6 +100,9 @@ impl Machine {
             management_cuts: BTreeMap::new(),
             cut: BTreeSet::new(),
             link_down: BTreeSet::new(),
+            port_blocked: BTreeSet::new(),
+            probes: ProbeStates::default(),
+            is_probe_due: false,
             slowed: BTreeSet::new(),
             delayed_until: Time(0),
             switch_disconnected: BTreeSet::new(),
@@ -175,6 +185,7 @@ impl World {
         } else if has_vlan_ports {
             self.follow_paths();
         }
+        self.expect_probe_turns();
         self.apply_announcements(machine, applied);
         self.judge_write(order, &before, has_rows);
         self.clear_restored();
@@ -264,6 +275,9 @@ impl World {
         let it = &mut self.machines[machine];
         let mut picture = it.db.rows.clone();
         set_vlan_link(&mut picture, it.link_down.is_empty());
+        if is_reporting {
+            it.probes.report(&mut picture);
+        }
         for (uuid, bridge) in &mut picture.bridges {
             let known = it.shown.get(uuid).filter(|known| known.row.is_one_with(bridge));
             if let Some(known) = known.filter(|known| known.reported.ports.iter().all(is_as_before)) {
@@ -289,6 +303,7 @@ impl World {
         let it = &mut self.machines[machine];
         it.backlog.clear();
         it.boot += 1;
+        it.probes = ProbeStates::default();
         self.fabric.forget(machine);
         for segment in self.segments.values_mut() {
             segment.learned.retain(|(switch, _), _| switch.machine() != Some(machine));

@@ -29,6 +29,8 @@ mod shrink;
 mod sites;
 mod time;
 mod trace;
+mod vlan_probes;
+mod vlans;
 mod vms;
 pub mod world;
 

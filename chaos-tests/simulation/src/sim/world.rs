@@ -27,6 +27,7 @@ use super::{
     replica::{Message, Replica},
     session::{Order, Session},
     trace::Trace,
+    vlans::Vlan,
 };
 use crate::oracle::Oracles;
 
@@ -63,6 +64,7 @@ pub struct World {
     /// The machine that owns each transport address.
     pub addresses: BTreeMap<IpAddr, usize>,
     pub sides: Vec<XapiSide>,
+    pub vlans: Vec<Vlan>,
     pub operators: Vec<Operator>,
     pub sessions: BTreeMap<u64, Session>,
     pub pool_sessions: BTreeMap<u64, PoolLink>,
@@ -120,6 +122,7 @@ pub enum SimEvent {
     Answers(u64, Event),
     OrderOverdue(u64),
     BfdTurns(Place, u64),
+    VlanProbesTurn(usize),
     Pool(PoolEvent),
     Operator(usize, OperatorEvent),
     Vms,
@@ -168,6 +171,7 @@ impl World {
             last_mac: 0,
             addresses: BTreeMap::new(),
             sides: Vec::new(),
+            vlans: Vec::new(),
             operators: (1..=rng.between(1, 3))
                 .map(|number| Operator::new(usize::try_from(number).unwrap_or(1) - 1, seed, options))
                 .collect(),
@@ -189,6 +193,7 @@ impl World {
             is_over: false,
         };
         world.bootstrap(&mut rng, pools, options.hosts);
+        world.create_vlans(pools);
         if seed % 4 == 2 {
             // Hosts with several networks then have slow tunnels and sentinels.
             let bfd_budget = Some(ClusterSettings::BFD_BUDGET.0);
@@ -302,12 +307,18 @@ impl World {
             SimEvent::Answers(order, event) => self.answers(order, event),
             SimEvent::OrderOverdue(order) => self.order_overdue(order),
             SimEvent::BfdTurns(place, turn) => self.bfd_turns(place, turn),
+            SimEvent::VlanProbesTurn(machine) => self.probes_turn(machine),
             SimEvent::Pool(news) => self.pool_event(news),
             SimEvent::Operator(operator, news) => self.operator_event(operator, news),
             SimEvent::Vms => self.start_or_stop_vm(),
             SimEvent::Traffic => self.use_networks(),
             SimEvent::Relearns(network, mac, arrivals) => self.learn(network, mac, &arrivals),
-            SimEvent::Probes => self.probe_vms(),
+            SimEvent::Probes => {
+                self.show_vlans();
+                let verdict = self.vlans_are_confirmed();
+                self.judge("confirmed", verdict);
+                self.probe_vms();
+            }
         }
     }
 

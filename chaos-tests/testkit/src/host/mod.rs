@@ -13,6 +13,7 @@ use asterism_planner::{loop_guard::Layout, reconciler::ClaimOutcome};
 
 mod gateway_rows;
 mod plugin_rows;
+mod probe_rows;
 mod trunk_rows;
 
 pub use gateway_rows::{SITE_BRIDGE, set_vlan_link};
@@ -161,6 +162,7 @@ impl FakeHost {
         self.remember();
         change(&mut self.rows);
         trunk_rows::follow_bridges(&mut self.rows);
+        probe_rows::follow_bridges(&mut self.rows);
         self.changed();
     }
 
@@ -268,6 +270,8 @@ pub fn empty() -> ObservedHost {
         pool_bridges: BTreeMap::new(),
         site_bridges: gateway_rows::site_bridges(),
         vlan_ports: BTreeMap::new(),
+        vlan_probes: Vec::new(),
+        probe_bridge: None,
         trunk_links: Shared::default(),
         qinq: Qinq::OneTag,
         foreign_names: BTreeSet::new(),
@@ -281,7 +285,8 @@ pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> 
     plugin_rows::apply_claims(&mut rows, diff)?;
     let vlan_ports = gateway_rows::apply_vlan_ports(&mut rows, diff, last_row)?;
     trunk_rows::check_flushes(&rows, diff)?;
-    let ends = trunk_rows::apply_removals(&mut rows, diff);
+    let mut ends = trunk_rows::apply_removals(&mut rows, diff);
+    ends.extend(probe_rows::apply(&mut rows, diff, last_row)?);
     for removal in
         diff.remove_ports.iter().filter(|it| !vlan_ports.contains(&it.port) && !ends.contains(&it.port))
     {

@@ -149,8 +149,10 @@ fn networks(state: &NetworkState, out: &mut String) {
 }
 
 fn topologies(state: &NetworkState, out: &mut String) {
-    for (id, Topology { vni, stars, pool_center, next_pool, wiring, temporary_vni, directed, revision }) in
-        state.topologies()
+    for (
+        id,
+        Topology { vni, stars, pool_center, next_pool, wiring, temporary_vni, directed, probers, revision },
+    ) in state.topologies()
     {
         let stars: String = stars
             .iter()
@@ -168,6 +170,7 @@ fn topologies(state: &NetworkState, out: &mut String) {
         let wiring =
             if *wiring == Wiring::Stars { String::new() } else { format!(" {wiring:?}").to_lowercase() };
         let keys = directed.map(|keys| format!(" up {} down {}", keys.up, keys.down)).unwrap_or_default();
+        let keys = probers.iter().fold(keys, |text, host| format!("{text} prober {host}"));
         let temporary = temporary_vni.map(|vni| format!(" temporary {vni}")).unwrap_or_default();
         line(
             out,

@@ -356,7 +356,7 @@ fn parse_attachment(word: &str) -> (Name, PoolAttachmentSpec) {
 fn parse_plan(word: &str, state: &NetworkState) -> (NetworkId, TopologyPlan) {
     let parts: Vec<&str> = word.split(':').collect();
     let cause = option(&parts, "cause").map_or(Cause::First, parse_cause);
-    let is_star = |part: &&&str| part.starts_with('p') && part.contains('=');
+    let is_star = |part: &&&str| part.starts_with('p') && !part.starts_with("probers") && part.contains('=');
     let stars = parts.iter().filter(is_star).map(|part| {
         let (pool, hosts) = part.split_once('=').expect("POOL=HOST");
         let center = hosts.split(['+', '~', '>']).next().expect("HOST");

@@ -5,6 +5,7 @@ use super::*;
 use crate::{
     broadcast::End,
     fabric::{Keys, Place},
+    vlan_probes::Packets,
 };
 
 impl World {
@@ -23,6 +24,28 @@ impl World {
                 end.complete_turn();
             }
         }
+        self.follow_probes();
+    }
+
+    fn follow_probes(&mut self) {
+        let senders = self.hosts.iter().filter(|(host, it)| it.is_alive && !self.vlan_blocked.contains(host));
+        let packets = Packets::of(senders.map(|(_, it)| it.carried_out()));
+        for (host, it) in self.hosts.iter().filter(|(_, it)| it.is_alive) {
+            let states = self.probes.entry(*host).or_default();
+            let next = states.next(it.carried_out(), &packets);
+            if next != *states {
+                *states = next;
+                let sessions = self.leaders.iter_mut().filter_map(|leader| leader.sessions.get_mut(host));
+                sessions.for_each(|session| session.is_stale = true);
+            }
+        }
+    }
+
+    /// Blocks or opens a host's port in the site's switch. No row shows that.
+    pub fn set_vlan_blocked(&mut self, host: HostId, is_blocked: bool) {
+        self.vlan_blocked.remove(&host);
+        self.vlan_blocked.extend(is_blocked.then_some(host));
+        self.changed(host);
     }
 
     /// See [`crate::fabric::Fabric::vlan_loop`].
@@ -45,6 +68,9 @@ impl World {
     pub(super) fn with_bfd(&self, host: HostId, rows: &ObservedHost) -> ObservedHost {
         let mut rows = rows.clone();
         let is_reporting = !self.switch_disconnected.contains(&host);
+        if let Some(states) = self.probes.get(&host).filter(|_| is_reporting) {
+            states.report(&mut rows);
+        }
         for (uuid, port) in rows.bridges.values_mut().flat_map(|bridge| bridge.ports.iter_mut()) {
             port.active = self.fabric.active_member(host, *uuid, port).filter(|_| is_reporting);
             for (row, interface) in port.interfaces.iter_mut() {

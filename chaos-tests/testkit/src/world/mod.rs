@@ -28,6 +28,7 @@ use super::{
     host::FakeHost,
     leader::{Leader, Order, Request, Session},
     model,
+    vlan_probes::ProbeStates,
 };
 
 pub const CLUSTER: ClusterId = ClusterId(0xa57e);
@@ -52,6 +53,9 @@ pub struct World {
     /// The host that last got each transport address.
     addresses: BTreeMap<IpAddr, HostId>,
     fabric: Fabric<HostId>,
+    /// Hosts whose frames do not reach the VLANs, although they have a carrier.
+    vlan_blocked: BTreeSet<HostId>,
+    probes: BTreeMap<HostId, ProbeStates>,
     /// Whether a network may have changed its shape without a conversion.
     pub allows_duplicates: bool,
     /// A readable log of the writes.
@@ -93,6 +97,8 @@ impl World {
             noticing_ms: u64::MAX,
             addresses: BTreeMap::new(),
             fabric: Fabric::default(),
+            vlan_blocked: BTreeSet::new(),
+            probes: BTreeMap::new(),
             allows_duplicates: false,
             write_log: Vec::new(),
         };

@@ -6,6 +6,7 @@ mod binding;
 mod closing;
 mod failures;
 mod operation;
+mod probes;
 
 use asterism_lab::{
     Cidr, HostName, Lab, OFFICE, Result,

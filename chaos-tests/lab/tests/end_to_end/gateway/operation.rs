@@ -78,7 +78,7 @@ fn the_gateway_follows_a_pools_vlan_through_unplugging_bonds_and_boots() {
         let [root, ..] = settle(&lab, &probe)?;
         for (gateway, reason) in [
             ("p1:xenbr1", "management"),
-            ("p1:xenbr2,vlan=120", "another name"),
+            ("p1:xenbr2,vlan=120", "uses this VLAN"),
             ("p1:network=x", "(office)"),
         ] {
             let create = format!("network create red --pool p1:xenbr0 --gateway {gateway} --yes");
@@ -128,6 +128,9 @@ fn wait_until_no_patch_is_left(lab: &Lab) -> Result<()> {
         let find =
             lab.hosts().map(|host| host.vsctl().run("--bare --columns=name find Interface type=patch"));
         let names = find.collect::<Result<String>>()?;
+        let bridges =
+            lab.hosts().map(|host| host.vsctl().run("--bare --columns=name find Bridge name=asterism-probe"));
+        let names = names + &bridges.collect::<Result<String>>()?;
         if names.trim().is_empty() { Ok(()) } else { Err(names) }
     })
 }

@@ -1,0 +1,99 @@
+//! Probes notice the faults of a VLAN that leave the carrier up.
+
+use std::time::Duration;
+
+use asterism_lab::{HostName, Lab, OFFICE, Result, Tool, wait};
+
+use super::{
+    super::stage::{self, CALM, PATIENCE, end_to_end, wait_for_output},
+    BLUE, FAR, joined, plan, settle, vm_on,
+};
+
+const PROMISE: Duration = Duration::from_secs(3);
+
+fn block(lab: &Lab, host: HostName, is_on: bool) -> Result<()> {
+    let line = format!("link set {}s {}", host.flat(), if is_on { "nomaster" } else { "master site" });
+    Tool::new("ip")
+        .args(line.split(' '))
+        .inside(&lab.netns("fabric")?)
+        .run("changing a switch port")
+        .map(drop)
+}
+
+fn secure(lab: &Lab, host: HostName) -> Result<()> {
+    lab.host(host)?.vsctl().run("set-fail-mode xenbr2 secure").map(drop)
+}
+
+fn fail_over(xapi_pools: u8, fault: fn(&Lab, HostName) -> Result<()>, reason: &str) -> Result<()> {
+    let lab = joined(xapi_pools)?;
+    lab.pin_neighbours(BLUE)?;
+    let probe = lab.probe(&plan(&lab))?;
+    let ([root, standby, _], mark) = (settle(&lab, &probe)?, probe.mark());
+    fault(&lab, root)?;
+    wait_for_output(&lab, "topology blue", 0, &format!("{standby} active"))?;
+    probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
+    let report = probe.report(mark);
+    eprintln!("{reason}: {} ms", report.longest_gap().as_millis());
+    report.check_gaps(PROMISE)?;
+    let refused = lab.ctl(&format!("network move-center blue --to {root}")).unwrap_err().chain();
+    assert!(refused.contains(reason), "{refused}");
+    assert_eq!(lab.stray_frames()?, 0);
+    Ok(())
+}
+
+#[test]
+fn the_standby_takes_over_from_a_root_whose_switch_port_blocks() {
+    end_to_end!(|| fail_over(0, |lab, host| block(lab, host, true), "its port in the site's switch"));
+}
+
+#[test]
+fn external_the_standby_takes_over_from_a_secure_bridge_in_a_pool() {
+    end_to_end!(|| fail_over(1, secure, "fail_mode=secure"));
+}
+
+#[test]
+fn external_a_dead_vlan_is_reported_and_probes_form_no_loop_after_a_reset() {
+    end_to_end!(|| {
+        let mut lab = joined(0)?;
+        let probe = lab.probe(&plan(&lab))?;
+        let hosts = settle(&lab, &probe)?;
+        hosts.iter().try_for_each(|host| block(&lab, *host, true))?;
+        wait_for_output(&lab, &format!("trace {FAR} gateway"), 9, "no probe passes")?;
+        hosts.iter().try_for_each(|host| block(&lab, *host, false))?;
+        settle(&lab, &probe)?;
+
+        lab.controller_mut(1)?.kill()?;
+        for host in hosts {
+            lab.host(host)?.vsctl().run("del-fail-mode asterism-probe")?;
+        }
+        stage::assert_broadcasts_arrive_once(&lab)?;
+        lab.controller_mut(1)?.start()?;
+        wait::until("the bridge is secure again", PATIENCE, || {
+            let mode = lab.host(hosts[0])?.vsctl().run("get-fail-mode asterism-probe")?;
+            if mode.contains("secure") { Ok(()) } else { Err(mode) }
+        })
+    });
+}
+
+/// Whether a switch connects a patch whose peer has moved depends on the bridges' names.
+#[test]
+fn external_a_gateway_and_its_probes_move_between_bridges() {
+    end_to_end!(|| {
+        let lab = joined(0)?;
+        for bridge in ["o1", "o2", "xenbr2"] {
+            for host in lab.hosts().filter(|host| host.name() != FAR) {
+                // The old bridge keeps a NIC, and so its ports, until the gateway is changed.
+                let script = format!(
+                    "ip link add name to-{bridge} up type veth peer name end-{bridge}; ip link set end-{bridge} up
+                    ovs-vsctl add-port $(ovs-vsctl port-to-br eth2) to-{bridge} -- del-port eth2
+                    ovs-vsctl --may-exist add-br {bridge} -- set bridge {bridge} datapath_type=netdev
+                    ovs-vsctl add-port {bridge} eth2"
+                );
+                stage::shell(host, &script).run("moving the NIC")?;
+            }
+            lab.ctl(&format!("network update blue --gateway p1:{bridge},vlan=120 --yes --wait verified"))?;
+            lab.wait_for_ping(OFFICE, &vm_on(FAR), PATIENCE)?;
+        }
+        Ok(())
+    });
+}

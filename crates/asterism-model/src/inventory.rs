@@ -1,10 +1,17 @@
 //! The inventory of a pool. It is always complete, and replicated when it changes.
 
-use std::{collections::BTreeMap, net::IpAddr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    net::IpAddr,
+};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{CertificateFingerprint, Name, Transport, TransportName, XapiUuid, network::is_default};
+use crate::{
+    CertificateFingerprint, FeatureLevel, Listing, Name, Transport, TransportName, XapiUuid,
+    gateway::tag_text, network::is_default,
+};
 
 /// A pool's hosts, as its XAPI lists them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,6 +22,48 @@ pub struct PoolInventory {
     pub master: XapiUuid,
     /// By `host.uuid`.
     pub hosts: BTreeMap<XapiUuid, HostInventory>,
+    /// By `network.bridge`. Empty below feature level 5.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub networks: BTreeMap<TransportName, SiteNetwork>,
+}
+
+impl PoolInventory {
+    /// Whether its networks are known. Every pool has one for management.
+    pub fn has_networks(&self) -> bool {
+        !self.networks.is_empty()
+    }
+
+    pub fn network(&self, bridge: &str) -> Option<&SiteNetwork> {
+        self.networks.get(&bridge.parse::<TransportName>().ok()?)
+    }
+
+    /// A copy without what replicas of this level would drop.
+    pub fn for_level(&self, level: FeatureLevel) -> Self {
+        let mut copy = self.clone();
+        if level < FeatureLevel::BOUND_GATEWAYS {
+            copy.networks.clear();
+            for host in copy.hosts.values_mut() {
+                (host.addressed, host.nics) = Default::default();
+            }
+        }
+        copy
+    }
+}
+
+/// A network of a pool on a NIC, a bond or a VLAN.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SiteNetwork {
+    pub uuid: XapiUuid,
+    /// `network.name_label`, as one line; need not be unique.
+    pub label: String,
+    /// `PIF.VLAN` of its PIFs, 0 without one. Hosts may differ.
+    pub tags: BTreeSet<u16>,
+}
+
+impl fmt::Display for SiteNetwork {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} ({})", self.label, self.tags.iter().copied().map(tag_text).collect::<Listing<_>>())
+    }
 }
 
 /// One host, as its pool's XAPI describes it.
@@ -38,6 +87,13 @@ pub struct HostInventory {
     /// Absent if the pool does not report it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub fingerprint: Option<CertificateFingerprint>,
+    /// The bridges of its management PIF, and of all with an IPv4 or IPv6 configuration. This field and the
+    /// next are empty below feature level 5.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub addressed: BTreeSet<TransportName>,
+    /// `PIF.device` of its NICs, by the bridge that each has while it is in no bond.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub nics: BTreeMap<TransportName, String>,
 }
 
 /// What a host is in its pool's XAPI.

@@ -4,6 +4,7 @@
 //! xapi-pool p1 [uuid=7] [pin=ab] | access p1 [address=10.0.0.9|-] [pin=ab]
 //! report p1 trusts=ab|trusts-other=ab|refuses|accepts [epoch=1]
 //! inventory p1 [uuid=7] [epoch=1] a#1@10.0.0.1,xenbr1=10.1.0.1/9000 b#2@10.0.0.2,disabled,dead,cert=ab
+//! inventory p1 a#1@10.0.0.1,ip:xapi1,nic:xenbr2:eno2 net=xapi1:Office:UUID:TAG[+TAG]
 //! ```
 //! A pool's uuid is the number of its name's last letter by default; a host is NAME#UUID@ADDRESS with its
 //! transports and options.
@@ -12,7 +13,7 @@ use std::collections::BTreeSet;
 
 use asterism_model::{
     CertificateFingerprint, HostInventory, Name, NetworkState, Operation, PoolId, PoolInventory, PoolReport,
-    SealedSecret, Transport, XapiAccess, XapiTrust, XapiUuid,
+    SealedSecret, SiteNetwork, Transport, TransportName, XapiAccess, XapiTrust, XapiUuid,
 };
 
 use super::script::{option, parse_as, parse_transport};
@@ -45,12 +46,18 @@ fn access(words: &[&str]) -> XapiAccess {
 pub fn inventory(name: &str, words: &[&str], state: &NetworkState) -> Operation {
     let hosts: Vec<(XapiUuid, HostInventory)> =
         words.iter().filter(|word| word.contains('#')).map(|word| host(word)).collect();
+    let networks = words.iter().filter_map(|word| word.strip_prefix("net=")).map(network).collect();
     let master = hosts.first().map_or(XapiUuid(0), |(uuid, _)| *uuid);
     let pool = name.parse::<Name>().ok().and_then(|name| state.pool_named(&name));
     Operation::RecordInventory {
         pool: pool.map_or(PoolId(u32::MAX), |pool| pool.id),
         epoch: option(words, "epoch").map_or(state.epoch(), parse_as),
-        inventory: PoolInventory { uuid: pool_uuid(name, words), master, hosts: hosts.into_iter().collect() },
+        inventory: PoolInventory {
+            uuid: pool_uuid(name, words),
+            master,
+            hosts: hosts.into_iter().collect(),
+            networks,
+        },
     }
 }
 
@@ -78,6 +85,7 @@ fn host(word: &str) -> (XapiUuid, HostInventory) {
     let (uuid, address) = place.split_once('@').expect("NAME#UUID@ADDRESS");
     let rest: BTreeSet<&str> = parts.collect();
     let is_transport = |part: &&&str| part.contains('=') && !part.starts_with("cert=");
+    let nics = rest.iter().filter_map(|part| part.strip_prefix("nic:")?.split_once(':'));
     let seen = HostInventory {
         name: parse_as(name),
         address: parse_as(address),
@@ -86,8 +94,16 @@ fn host(word: &str) -> (XapiUuid, HostInventory) {
         transports: rest.iter().filter(is_transport).map(|part| parse_transport(part)).collect(),
         version: "8.3.0".into(),
         fingerprint: rest.iter().find_map(|part| part.strip_prefix("cert=")).map(fingerprint),
+        addressed: rest.iter().filter_map(|part| part.strip_prefix("ip:")).map(parse_as).collect(),
+        nics: nics.map(|(bridge, device)| (parse_as(bridge), device.into())).collect(),
     };
     (XapiUuid(parse_as(uuid)), seen)
+}
+
+fn network(word: &str) -> (TransportName, SiteNetwork) {
+    let [bridge, label, uuid, tags] = word.split(':').collect::<Vec<_>>()[..] else { panic!("net={word}") };
+    let tags = tags.split('+').map(parse_as).collect();
+    (parse_as(bridge), SiteNetwork { uuid: XapiUuid(parse_as(uuid)), label: label.into(), tags })
 }
 
 fn pool_uuid(name: &str, words: &[&str]) -> XapiUuid {
@@ -110,6 +126,8 @@ pub fn plain_host(name: Name, address: std::net::IpAddr, transport: Option<Trans
         transports: transport.map(|transport| (parse_as("lan"), transport)).into_iter().collect(),
         version: String::new(),
         fingerprint: None,
+        addressed: [].into(),
+        nics: [].into(),
     }
 }
 

@@ -1,6 +1,10 @@
 //! Checks a network's gateway, as far as the state can tell. The leader checks what only hosts show.
 
-use crate::{Gateway, Name, NetworkState, PrivateNetwork, Refusal, Shape, TransportName, gateway::TAGS};
+use super::Applied;
+use crate::{
+    Effect, EventKind, FeatureLevel, Gateway, Name, NetworkId, NetworkState, PrivateNetwork, Refusal, Shape,
+    TransportName, gateway::TAGS,
+};
 
 impl NetworkState {
     pub(super) fn check_gateway(
@@ -31,25 +35,50 @@ impl NetworkState {
             check_pool_center(network, &self.pool_name(preferred))?;
         }
         match before.and_then(|before| before.gateway.as_ref()) {
-            Some(first) if first.has_same_place(gateway) => Ok(()),
-            Some(first) => refuse(format!(
+            Some(first) if first.has_same_place(gateway) && first.tag() == gateway.tag() => Ok(()),
+            Some(first) if !self.may_replace(first, gateway) => refuse(format!(
                 "it has one to {first}, and a second could form a loop; run `asterctl network update {name} \
                  --no-gateway` first"
             )),
-            None => self.check_vlan(gateway).or_else(refuse),
+            Some(_) | None => self.check_vlan(network.id, gateway).or_else(refuse),
         }
     }
 
-    fn check_vlan(&self, gateway: &Gateway) -> Result<(), String> {
+    /// Does nothing if an operator has changed the gateway in the meantime.
+    pub(super) fn bind_gateway(&mut self, id: NetworkId, epoch: u64, seen: &Gateway) -> Applied {
+        self.require_epoch(epoch)?;
+        let Some(mut network) = self.networks.get(&id).cloned() else { return Ok(Effect::Done) };
+        let unbound = network.gateway.as_mut().filter(|it| it.confirmed.is_none() && it.has_same_name(seen));
+        let Some(gateway) = unbound else { return Ok(Effect::Done) };
+        let is_free = self.other_user(id, seen).is_none();
+        gateway.confirmed = Some(seen.confirmed.clone().filter(|_| is_free).unwrap_or_default());
+        network.revision = self.bump();
+        self.record(EventKind::NetworkUpdated { network: network.name.clone() });
+        self.networks.insert(id, network);
+        Ok(Effect::Done)
+    }
+
+    /// Whether this is a new confirmation, and no second gateway.
+    fn may_replace(&self, first: &Gateway, next: &Gateway) -> bool {
+        self.level >= FeatureLevel::BOUND_GATEWAYS
+            && first.pool == next.pool
+            && (first.bridge == next.bridge || self.change_of(first).is_some())
+    }
+
+    /// Another network on the gateway's VLAN. One VLAN may reach several pools and bridges.
+    fn other_user(&self, own: NetworkId, gateway: &Gateway) -> Option<&PrivateNetwork> {
+        let tag = gateway.tag().filter(|tag| *tag != 0);
+        let is_same = |other: &Gateway| other.has_same_place(gateway) || tag.is_some() && other.tag() == tag;
+        self.networks.values().find(|it| it.id != own && it.gateway.as_ref().is_some_and(is_same))
+    }
+
+    fn check_vlan(&self, network: NetworkId, gateway: &Gateway) -> Result<(), String> {
         let bridge: TransportName = gateway.bridge.parse().map_err(|error| format!("bridge: {error}"))?;
-        if let Some(tag) = gateway.vlan.filter(|tag| !TAGS.contains(tag)) {
+        let tag = gateway.vlan.or(gateway.tag().filter(|tag| *tag != 0));
+        if let Some(tag) = tag.filter(|tag| !TAGS.contains(tag)) {
             return Err(format!("vlan: {tag} is out of range; expected {} to {}", TAGS.start(), TAGS.end()));
         }
-        // One VLAN may reach several pools and bridges.
-        let is_same = |other: &Gateway| {
-            other.has_same_place(gateway) || other.vlan.is_some() && other.vlan == gateway.vlan
-        };
-        if let Some(other) = self.networks.values().find(|it| it.gateway.as_ref().is_some_and(is_same)) {
+        if let Some(other) = self.other_user(network, gateway) {
             return Err(format!(
                 "network `{}` uses this VLAN; expected one network for each VLAN",
                 other.name

@@ -1,10 +1,11 @@
 //! Gateways that the state refuses, and files that change them.
 
 use asterism_model::{
-    Operation, Reply,
+    Gateway, Operation, Reply,
     config::{self, Configuration, Request},
 };
 use asterism_testkit::model::{World, script};
+use serde_json::json;
 
 pub(super) const LAB: &str =
     "init lab\nclaim c1\nlevel 4\nkeys 00 first\npool p1\npool p2\nhost p1/a 10.0.0.1\nhost p2/b 10.0.0.2
@@ -51,4 +52,25 @@ fn a_file_exchanges_the_vlans_of_two_networks_and_names_both_exposures() {
     let plan = config::plan(&state, &Request { wanted: wanted.clone(), ..Default::default() }).unwrap();
     assert_eq!(plan.outcome.unwrap().iter().filter(|change| change.exposure.is_some()).count(), 2);
     assert_eq!(Configuration::of(&state.after(&Operation::Batch(plan.batch.into())).unwrap()), wanted);
+}
+
+#[test]
+fn an_empty_tag_does_not_mean_untagged() {
+    let read = |rest| serde_json::from_str::<Gateway>(&format!(r#"{{"pool": "p1", "bridge": "br1"{rest}}}"#));
+    assert_eq!(read("").unwrap().vlan, None);
+    for rest in [r#", "vlan": null"#, r#", "vlan": """#] {
+        assert!(read(rest).unwrap_err().to_string().contains("expected a whole number"), "{rest}");
+    }
+}
+
+#[test]
+fn a_late_binding_changes_no_gateway_that_is_bound_or_replaced() {
+    let bind = |bridge: &str, tag: u16| {
+        let gateway = json!({"pool": "p1", "bridge": bridge, "confirmed": {"tag": tag}});
+        format!("json {}", json!({"bind_gateway": {"network": 2, "epoch": 1, "gateway": gateway}}))
+    };
+    let late = [bind("former", 6), bind("office", 7), bind("office", 8)].join("\n");
+    let state = World::of(&format!("{LAB}\nupdate m gateway=p1:office\nlevel 5\n{late}")).state;
+    let gateway = state.networks().values().last().unwrap().gateway.as_ref().unwrap();
+    assert_eq!(gateway.to_string(), "VLAN 7 on office in pool p1");
 }

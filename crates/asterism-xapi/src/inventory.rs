@@ -3,7 +3,7 @@
 //! The functions are pure. There is no partial inventory: a missing pool record or an unknown master is an
 //! error.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
     CertificateFingerprint, ETHERNET_MTU, HostInventory, Name, ObjectRef, PoolInventory, Transport,
@@ -11,8 +11,8 @@ use asterism_model::{
 };
 
 use crate::{
-    pool_session::NetworkLabel,
     records::{CertificateKind, HostRecord, NetworkRecord, Records, TransportPif},
+    site_networks,
 };
 
 /// Longest [`Name`], in bytes.
@@ -45,10 +45,14 @@ pub fn inventory(records: &Records) -> Result<PoolInventory, Incomplete> {
             transports: pifs.get(reference).map(|pifs| transports(pifs)).unwrap_or_default(),
             version: host.version(),
             fingerprint: fingerprint(records, reference),
+            addressed: BTreeSet::new(),
+            nics: BTreeMap::new(),
         };
         Some((uuid, host))
     });
-    Ok(PoolInventory { uuid, master, hosts: hosts.collect() })
+    let mut inventory = PoolInventory { uuid, master, hosts: hosts.collect(), networks: BTreeMap::new() };
+    site_networks::add(records, &mut inventory);
+    Ok(inventory)
 }
 
 /// A PIF counts whether it is attached or not: XAPI attaches it before the tunnel, and shows it detached for
@@ -119,19 +123,6 @@ fn label(host: &HostRecord) -> Option<String> {
         let is_free = !text.is_empty() && text.parse::<XapiUuid>().is_err();
         is_free.then(|| text.to_owned())
     })
-}
-
-/// The labels of the networks that may carry tunnels.
-pub(crate) fn labels(records: &Records) -> BTreeMap<TransportName, NetworkLabel> {
-    let pifs = records.transports().into_values().flatten();
-    let labels = pifs.filter_map(|candidate| {
-        let NetworkRecord { uuid, label, bridge, .. } = candidate.network;
-        Some((
-            bridge.parse().ok()?,
-            NetworkLabel { uuid: *uuid, label: label.clone(), tag: candidate.pif.tag },
-        ))
-    });
-    labels.collect()
 }
 
 #[cfg(test)]

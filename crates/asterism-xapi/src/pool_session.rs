@@ -4,14 +4,10 @@
 //! and executes calls. Calls run concurrently; the caller must serialise them if needed. The tasks of
 //! different pools are independent. Dropping the handle stops the task and logs out.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use asterism_model::{
-    CallOutcome, CertificateFingerprint, ObservedPool, PoolCall, PoolId, PoolInventory, TransportName,
-    XapiAddress, XapiUuid,
+    CallOutcome, CertificateFingerprint, ObservedPool, PoolCall, PoolId, PoolInventory, XapiAddress, XapiUuid,
 };
 use tokio::{
     sync::{mpsc, oneshot, watch},
@@ -68,18 +64,6 @@ pub struct PoolPicture {
     pub inventory: PoolInventory,
     /// Its `picture` counts up over the life of the handle.
     pub observed: ObservedPool,
-    /// The labels of the networks that may carry tunnels, by bridge name.
-    pub networks: BTreeMap<TransportName, NetworkLabel>,
-}
-
-/// The uuid and label by which operators refer to a XAPI network.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NetworkLabel {
-    pub uuid: Option<XapiUuid>,
-    /// `network.name_label`; need not be unique.
-    pub label: String,
-    /// The tag of its VLAN; 0 without one.
-    pub tag: u16,
 }
 
 /// A request from the handle to the task.

@@ -18,7 +18,7 @@ use crate::{
     config::XapiConfig,
     error::{CallError, XapiError, host_address},
     guests::GuestTracker,
-    inventory::{Incomplete, fingerprint, inventory, labels},
+    inventory::{Incomplete, fingerprint, inventory},
     observe::{Authorities, observe},
     pool_session::{Command, ConnectedPool, PoolPicture, PoolSessionState},
     pool_task::{Dropped, Known},
@@ -175,7 +175,7 @@ impl<'a> Serving<'a> {
         let mut observed = observe(&records, &self.authorities, &guests);
         // Use the current picture's number, so that only the content is compared.
         observed.picture = self.known.pictures;
-        let picture = PoolPicture { inventory, observed, networks: labels(&records) };
+        let picture = PoolPicture { inventory, observed };
         if self.picture.as_deref() != Some(&picture) {
             self.publish(picture);
         }

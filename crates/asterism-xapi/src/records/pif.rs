@@ -19,6 +19,9 @@ pub struct PifRecord {
     /// Whether the PIF's bridge exists on the host.
     pub is_attached: bool,
     pub is_management: bool,
+    /// Whether the host has or awaits an address of any family on it.
+    pub is_configured: bool,
+    pub device: String,
     pub role: PifRole,
     /// `PIF.VLAN`; 0 without a tag.
     pub tag: u16,
@@ -63,6 +66,10 @@ impl Record for PifRecord {
             is_ipv6_only: address(fields).is_some() && fields.text("ip_configuration_mode") == "None",
             is_attached: fields.flag("currently_attached", false),
             is_management: fields.flag("management", false),
+            is_configured: ["ip_configuration_mode", "ipv6_configuration_mode"]
+                .into_iter()
+                .any(|mode| !matches!(fields.text(mode), "" | "None")),
+            device: fields.text("device").to_owned(),
             role: role(fields),
             tag: fields.int("VLAN").and_then(|tag| tag.try_into().ok()).unwrap_or(0),
         }

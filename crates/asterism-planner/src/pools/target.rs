@@ -27,8 +27,10 @@ pub fn pool_target(
     let is_controlled = xapi.has_carried || !networks.is_empty();
     let had_our_authority = xapi.authority.as_ref().is_some_and(|known| known.other.is_none());
     let gateways = state.networks().values().filter_map(|network| state.gateway_of(network));
-    let plugged =
-        gateways.filter(|(its, _)| *its == pool).filter_map(|(_, it)| it.bridge.parse().ok()).collect();
+    let plugged = gateways
+        .filter(|(its, it)| *its == pool && state.change_of(it).is_none())
+        .filter_map(|(_, it)| it.bridge.parse().ok())
+        .collect();
     Some(PoolTarget { pool, cluster, is_controlled, had_our_authority, networks, plugged })
 }
 

@@ -64,8 +64,8 @@ impl Reconciler {
         }
         for report in expired.reports {
             match report {
-                // Each step looks for released networks.
-                Report::Release(_) => {}
+                // Each step looks for these.
+                Report::Release(_) | Report::Binding(_) => {}
                 Report::End(host) => self.lanes.invalidate(Stale::Networks(host, Scope::All)),
                 Report::Uplinks(host) | Report::ProtectedPorts(host) | Report::Guard(host) => {
                     self.outbox.report_abilities(&self.context, host, self.lanes.picture(host), now)

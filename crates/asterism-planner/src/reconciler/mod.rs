@@ -56,7 +56,7 @@ use self::{
     pools::Pools,
     removal::Removal,
 };
-use crate::{Picture, Settings, Tick, evidence::Arrival, timing};
+use crate::{Picture, Settings, Tick, evidence::Arrival, gateway::missing_bindings, timing};
 
 pub use base::{Action, ClaimOutcome, Event, ProposalOutcome, Wait};
 pub use hosts::{LaneStatus, Phase, Postponed};
@@ -192,6 +192,11 @@ impl Reconciler {
         }
         let Self { context, lanes, duplicates, pools, outbox, .. } = self;
         pools.step(context, outbox, lanes, now);
+        let rows = |host| {
+            let rows: &ObservedHost = lanes.picture(host).filter(|_| lanes.answers(host))?;
+            Some(rows)
+        };
+        missing_bindings(&context.state, &rows).into_iter().for_each(|it| outbox.report(context, it, now));
         let removal = Removal { state: &context.state, lanes, duplicates, pools };
         removal.due(now).for_each(|host| outbox.propose_end(context, host, now));
         for network in removal.released() {

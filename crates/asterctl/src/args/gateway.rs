@@ -28,7 +28,7 @@ pub fn gateway(text: &str) -> Result<Gateway, String> {
         return Err(error("the bridge is missing"));
     }
     let pool = pool.parse().map_err(|problem| format!("{problem}"))?;
-    Ok(Gateway { pool, bridge: bridge.into(), vlan, allow_unencrypted })
+    Ok(Gateway { pool, bridge: bridge.into(), vlan, allow_unencrypted, confirmed: None })
 }
 
 #[cfg(test)]
@@ -44,9 +44,16 @@ mod tests {
             read("p1:network=Office, 2nd floor,vlan=7"),
             Ok(("Office, 2nd floor".into(), Some(7), false))
         );
-        for text in
-            ["p1", "p1:", ":br1", "p1:br1,vlan=0", "p1:br1,vlan=4095", "p1:br1,tag=7", "p1:b,vlan=1,vlan=2"]
-        {
+        for text in [
+            "p1",
+            "p1:",
+            ":br1",
+            "p1:br1,vlan=",
+            "p1:br1,vlan=0",
+            "p1:br1,vlan=4095",
+            "p1:br1,tag=7",
+            "p1:b,vlan=1,vlan=2",
+        ] {
             assert!(read(text).is_err_and(|error| error.contains("expected")), "{text}");
         }
     }

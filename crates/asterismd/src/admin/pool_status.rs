@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use asterism_api::v1;
-use asterism_model::{NetworkState, ObservedPool, PoolId, TransportName, XapiUuid};
+use asterism_model::{NetworkState, ObservedPool, PoolId, PoolInventory, SiteNetwork, XapiUuid};
 use asterism_planner::pools::{self, PoolSession, RemovalBlocker};
-use asterism_xapi::{ConnectedPool, NetworkLabel, PoolSessionState};
+use asterism_xapi::{ConnectedPool, PoolSessionState};
 
 use super::pool_vms;
 use crate::{
@@ -25,7 +25,7 @@ pub(super) fn add(
     for transport in &mut xapi.transports {
         if let Some(known) = name_of(health, &transport.name) {
             transport.label = known.label;
-            transport.uuid = known.uuid.map(|uuid| uuid.to_string()).unwrap_or_default();
+            transport.uuid = known.uuid.to_string();
         }
     }
     xapi.status = Some(status(state, pool, health, clock));
@@ -38,21 +38,12 @@ pub(super) fn label(health: &PoolHealth, transports: &mut BTreeMap<String, v1::T
     }
 }
 
-/// The pool's networks on NICs, bonds and VLANs, also those without addresses.
-pub(super) fn networks(health: &PoolHealth) -> Option<Vec<v1::PoolTransport>> {
-    let connected = connected(health)?;
-    let networks = connected.picture.networks.iter().map(|(name, known)| v1::PoolTransport {
-        name: name.to_string(),
-        label: known.label.clone(),
-        uuid: known.uuid.map(|uuid| uuid.to_string()).unwrap_or_default(),
-        ..Default::default()
-    });
-    Some(networks.collect())
+pub(super) fn inventory(health: &PoolHealth) -> Option<PoolInventory> {
+    Some(connected(health)?.picture.inventory.clone())
 }
 
-pub(super) fn name_of(health: &PoolHealth, transport: &str) -> Option<NetworkLabel> {
-    let transport: TransportName = transport.parse().ok()?;
-    connected(health)?.picture.networks.get(&transport).cloned()
+fn name_of(health: &PoolHealth, transport: &str) -> Option<SiteNetwork> {
+    connected(health)?.picture.inventory.network(transport).cloned()
 }
 
 /// Whether the first attempt is still in progress.
@@ -94,8 +85,10 @@ fn status(state: &NetworkState, pool: PoolId, health: &PoolHealth, clock: &Clock
     let errors: Vec<String> = Some(why).filter(|why| !why.is_empty()).into_iter().chain(troubles).collect();
     let obstacles = health.obstacles.iter().map(ToString::to_string);
     let called = |text: &str| in_names(state, health.picture.as_deref(), text);
-    let hazards =
-        health.picture.iter().flat_map(|picture| hazards::find(picture, |host| host_label(state, host)));
+    let hazards = health
+        .picture
+        .iter()
+        .flat_map(|picture| hazards::find(picture, Some((state, pool)), |host| host_label(state, host)));
     let stuck = health.stuck.iter().map(|call| {
         item(
             v1::Severity::Warning,

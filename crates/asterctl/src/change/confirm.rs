@@ -25,6 +25,22 @@ pub fn confirm(effect: v1::AppliedConfiguration) -> Result<()> {
     if is_yes(&answer) { Ok(()) } else { Err(usage("nothing was changed")) }
 }
 
+/// A gateway's bridge may have got another VLAN while the question was open.
+///
+/// # Errors
+/// The two previews differ in a gateway.
+pub fn require_same_vlans(previews: [v1::AppliedConfiguration; 2]) -> Result<()> {
+    let [shown, now] = previews.map(|preview| {
+        let fields = preview.changes.into_iter().flat_map(|change| change.fields);
+        Vec::from_iter(fields.filter(|it| it.field.starts_with("gateway.")))
+    });
+    if shown == now {
+        Ok(())
+    } else {
+        Err(usage("nothing was changed: the gateway's VLAN has changed meanwhile; try again"))
+    }
+}
+
 pub fn can_ask() -> bool {
     io::stdin().is_terminal() && io::stderr().is_terminal()
 }

@@ -48,7 +48,7 @@ impl Context {
         if args.dry_run {
             return self.dry_run(&args.output, change).await.map_err(explain);
         }
-        let preview = self.client.call_beside(v1::PreviewWriteRequest { change: Some(change) });
+        let preview = self.client.call_beside(v1::PreviewWriteRequest { change: Some(change.clone()) });
         let preview = async { Ok(if_supported(preview.await)) };
         let (preview, request_id) = tokio::try_join!(biased; preview, self.request_id(args))?;
         let goal = goals::of_operation(&operation);
@@ -70,7 +70,11 @@ impl Context {
         };
         let goals = goals::with_removals(vec![goal], &effect.changes);
         if effect.disconnects && args.may_ask() || effect.ends_isolation && !args.yes {
-            confirm(effect)?;
+            confirm(effect.clone())?;
+            if effect.ends_isolation {
+                let now = self.preview(change).await?.and_then(|it| it.effect).unwrap_or_default();
+                confirm::require_same_vlans([effect, now])?;
+            }
         } else {
             output::warnings(&effect.warnings);
         }

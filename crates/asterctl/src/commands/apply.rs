@@ -12,7 +12,10 @@ use clap::{Args, builder::NonEmptyStringValueParser};
 
 use crate::{
     args::{Stage, WriteArgs},
-    change::{confirm::confirm, goals, show_dry_run},
+    change::{
+        confirm::{confirm, require_same_vlans},
+        goals, show_dry_run,
+    },
     context::Context,
     files::{Files, default_variable},
     output,
@@ -114,7 +117,11 @@ impl Apply {
             request.preconditions.insert(Resource::Cluster.to_string(), preview.based_on.clone());
             let removes = preview.disconnects || preview.changes.iter().any(needs_confirmation);
             if removes && may_ask || preview.ends_isolation {
-                confirm(preview)?;
+                confirm(preview.clone())?;
+            }
+            if preview.ends_isolation {
+                let again = v1::ApplyConfigurationRequest { dry_run: true, ..request.clone() };
+                require_same_vlans([preview, context.client.call(again).await?])?;
             }
         }
         context

@@ -106,11 +106,22 @@ async function dryRun(dialog) {
 async function apply(dialog) {
   dialog.step = "applying";
   try {
+    await requireSameVlan(dialog);
     dialog.response = await request(dialog.request);
   } finally {
     dialog.step = dialog.response ? "done" : "preview";
     refresh();
   }
+}
+
+/** A gateway's bridge may have got another VLAN while the preview was open. */
+async function requireSameVlan(dialog) {
+  const vlan = ({ changes = [] }) =>
+    JSON.stringify(changes.flatMap((it) => it.fields ?? []).filter((it) => it.field.startsWith("gateway.")));
+  const shown = vlan(dialog.dryRun);
+  if (shown === "[]") return;
+  await dryRun(dialog);
+  if (vlan(dialog.dryRun) !== shown) throw new Error("The gateway's VLAN has changed. Check this new preview.");
 }
 
 function draw(dialog, status) {

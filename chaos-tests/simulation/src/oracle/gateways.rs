@@ -23,8 +23,10 @@ impl World {
         let state = self.consensus.state();
         let rows = |host: &Host| Some(&self.machines[self.machine_at(&host.ovsdb)?].db.rows);
         for network in state.networks().values() {
-            let Some(((pool, _), topology)) =
-                state.gateway_of(network).zip(state.topologies().get(&network.id))
+            let Some(((pool, _), topology)) = state
+                .gateway_of(network)
+                .filter(|(_, it)| !self.has_changed(it))
+                .zip(state.topologies().get(&network.id))
             else {
                 continue;
             };

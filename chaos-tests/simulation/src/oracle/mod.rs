@@ -2,6 +2,7 @@
 //! from the code under test.
 
 pub mod acknowledged;
+mod confirmed;
 pub mod convergence;
 pub mod digests;
 pub mod epochs;
@@ -27,6 +28,7 @@ pub struct Oracles {
     pub fences: fences::Fences,
     pub loops: Option<loops::Judged>,
     pub orders: orders::Orders,
+    outdated: confirmed::Outdated,
     /// See [`sites`].
     pub are_pools_watched: bool,
     pub unicast: unicast::Unicast,

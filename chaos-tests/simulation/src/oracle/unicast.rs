@@ -168,7 +168,7 @@ impl World {
     }
 
     /// Whether a host forwards frames, while no leader can read and write its rows without delay.
-    fn is_out_of_reach(&self, switch: Switch) -> bool {
+    pub(super) fn is_out_of_reach(&self, switch: Switch) -> bool {
         let Some(number) = switch.machine() else { return false };
         let (machine, epoch) = (&self.machines[number], self.consensus.state().epoch());
         let has_session = self.sessions.values().any(|session| {

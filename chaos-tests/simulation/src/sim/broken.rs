@@ -51,6 +51,10 @@ breakages! {
     DirectionsIgnored "directions-ignored",
     /// A bridge passes BPDUs once it has a gateway's port.
     BpdusPassed "bpdus-passed",
+    /// A gateway's port gets the new tag of its VLAN's bridge.
+    TagsFollowed "tags-followed",
+    /// Pools don't show that a bridge belongs to another network now.
+    UuidsIgnored "uuids-ignored",
     /// Switches forward over all members of a bond.
     BondsIgnored "bonds-ignored",
     /// Timers never fire.

@@ -245,6 +245,7 @@ impl World {
 
     fn next_operation(&mut self, number: usize) -> Operation {
         let operation = self.draw_operation(number);
+        let operation = self.use_vlans(operation);
         let operator = &mut self.operators[number];
         let networks = operator.known();
         let Some(rng) = &mut operator.sharing else { return operation };
@@ -294,7 +295,8 @@ impl World {
         let is_member = state.network_named(&network).is_some_and(|it| it.trunk.is_some());
         if operator.uses_gateways && rng.chance(if has_gateway || is_member { 5 } else { 50 }) {
             let vlan = u16::try_from(rng.below(6) + 1).ok();
-            let gateway = Gateway { pool, bridge: SITE_BRIDGE.into(), vlan, allow_unencrypted: false };
+            let gateway =
+                Gateway { pool, bridge: SITE_BRIDGE.into(), vlan, allow_unencrypted: false, confirmed: None };
             let gateway = Some(Some(gateway).filter(|_| !has_gateway));
             let change = NetworkChange { gateway, prefer_pool: Some(None), ..Default::default() };
             return Operation::UpdateNetwork { network, change };

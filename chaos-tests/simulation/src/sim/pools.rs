@@ -97,11 +97,18 @@ impl XapiSide {
                 .into(),
                 version: "8.3.0".into(),
                 fingerprint: None,
+                addressed: BTreeSet::new(),
+                nics: BTreeMap::new(),
             };
             (host_uuid(uuid, *number), listed)
         });
         let master = hosts.keys().next().copied().unwrap_or(XapiUuid(uuid));
-        let inventory = PoolInventory { uuid: XapiUuid(uuid), master, hosts: listed.collect() };
+        let inventory = PoolInventory {
+            uuid: XapiUuid(uuid),
+            master,
+            hosts: listed.collect(),
+            networks: BTreeMap::new(),
+        };
         let mut fake = FakePool::of(&inventory);
         fake.shows.picture = 1;
         Self {
@@ -137,7 +144,7 @@ impl XapiSide {
         }
     }
 
-    fn answers(&self) -> bool {
+    pub fn answers(&self) -> bool {
         self.hung.is_empty() && self.away.is_empty()
     }
 }

@@ -72,7 +72,7 @@ laboratory() {
         delayed=$!
         # This waits for the build in the background.
         build --tests
-        tests chaos --test-threads 1 process::
+        tests chaos --test-threads 1 process:: --skip external_
         run_unclaimed "$others"
         wait "$delayed"
     } &
@@ -123,8 +123,9 @@ components() {
 external() {
     local release seeds=(cargo test --release --package asterism-simulation --test simulation --locked)
     benchmarks
+    tests chaos process::external_
     # More seeds, and the bugs that are planted to test the simulations themselves.
-    tests chaos external_
+    tests chaos external_ --skip process::
     tests simulation external_
     # 3,000 new seeds find a failure that occurs once in 1,000 with a probability of 95 %.
     check env SIMULATION_SEEDS=3000 chrt --idle 0 "${seeds[@]}" fresh:: -- --nocapture &

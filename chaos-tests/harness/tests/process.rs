@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use asterism_chaos::{
-    process::{Options, Outcome, disk::Disk, run},
+    process::{Options, Outcome, Planned, RunReport, disk::Disk, run},
     sim::Rng,
 };
 use asterism_lab::{LabError, end_to_end, in_sandbox, sandbox::cannot_run};
@@ -28,6 +28,26 @@ fn pools_in_daily_use_keep_every_interface_and_network() {
     end_to_end!(|| keep_every_promise("pools", MAINTENANCE, 20));
 }
 
+#[test]
+fn external_a_gateway_leaves_a_blocked_port_and_does_not_follow_a_new_tag() {
+    end_to_end!(|| {
+        let plan = [(0, 500, "vlan-block"), (1, 12_000, "vlan-retag")].map(|(place, at_ms, fault)| Planned {
+            place,
+            at_ms,
+            lasts_ms: 8_000,
+            fault: fault.into(),
+            seed: 1,
+        });
+        let faults = Some(plan.iter().map(|planned| planned.fault.clone()).collect());
+        let options = Options { duration_s: 22, faults, pools: 1, ..Options::default() };
+        let mut timeline = run_and_check("gateway", &options, Some(plan.into()))?.timeline.unwrap();
+        // The same run exposes a `verify` that is always content.
+        timeline.verdicts.iter_mut().for_each(|verdict| verdict.is_well = true);
+        assert_ne!(timeline.judge_verdicts(), []);
+        Ok(())
+    });
+}
+
 fn has_disks(test: &str) -> bool {
     Disk::available().inspect_err(|why| cannot_run(test, why)).is_ok()
 }
@@ -40,13 +60,17 @@ fn keep_every_promise(name: &str, faults: &[&str], duration_s: u64) -> Result<()
         hosts: 2,
         ..Options::default()
     };
+    run_and_check(name, &options, None).map(drop)
+}
+
+fn run_and_check(name: &str, options: &Options, plan: Option<Vec<Planned>>) -> Result<RunReport, LabError> {
     let keep = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos").join(name);
-    let run_report = run(&options, None, &keep, &mut |text| eprintln!("{text}"))?;
+    let run_report = run(options, plan, &keep, &mut |text| eprintln!("{text}"))?;
     eprintln!("{run_report}");
     run_report.write(&keep).unwrap();
     assert!(run_report.count(Outcome::Installed) > 0);
     assert!(run_report.has_kept_all(), "a promise was broken; logs and databases are in {}", keep.display());
-    Ok(())
+    Ok(run_report)
 }
 
 /// If a snapshot is synced but its directory's name is not, no replica starts after a `blackout`.

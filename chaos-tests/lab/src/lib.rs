@@ -57,9 +57,12 @@ pub use controller::{Controller, ControllerState, HostSessions};
 pub use daemon::Daemon;
 pub use error::{LabError, Result};
 pub use fabric::{Fabric, Loss, Underlay};
-pub use host::{BridgeRef, Daemons, Host, HostState, MuteHost, OvsdbListen, TRANSPORT_BRIDGE, Vsctl};
+pub use host::{
+    BridgeRef, Daemons, Host, HostState, MuteHost, OvsdbListen, SITE_BRIDGE, SITE_NIC, TRANSPORT_BRIDGE,
+    Vsctl,
+};
 pub use intruder::{Intruder, broadcast_frame, send_vxlan_from};
-pub use lab::{AllRows, Lab, OFFICE};
+pub use lab::{AllRows, Lab, OFFICE, OFFICE_TAG};
 pub use netns::Netns;
 pub use operator::Operator;
 pub use pki::{Authority, Identity, Keys};

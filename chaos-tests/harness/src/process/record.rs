@@ -9,7 +9,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use super::{Effect, Fault};
+use super::{Effect, Fault, Verdict};
 use crate::history::{History, Moment, Names, Register};
 
 /// A failed check.
@@ -72,6 +72,7 @@ pub(super) struct Seen {
     /// A fault that still lasts ends at `u64::MAX`.
     faults: Vec<Fault>,
     pub sightings: Vec<RoleSpan>,
+    pub verdicts: Vec<Verdict>,
     pub violations: Vec<Violation>,
     /// The text of each event, by position.
     pub events: BTreeMap<u64, String>,
@@ -93,6 +94,7 @@ impl Record {
             calls: Vec::new(),
             faults: Vec::new(),
             sightings: Vec::new(),
+            verdicts: Vec::new(),
             violations: Vec::new(),
             events: BTreeMap::new(),
             terms: BTreeMap::new(),

@@ -121,9 +121,13 @@ impl RunReport {
     }
 
     pub(super) fn with_gaps_judged(mut self) -> Self {
-        let promise = self.promises.iter_mut().find(|promise| promise.name == "silences");
-        if let (Some(timeline), Some(promise)) = (&self.timeline, promise) {
-            (self.silences, promise.broken) = timeline.judge();
+        let Some(timeline) = &self.timeline else { return self };
+        for promise in &mut self.promises {
+            match promise.name.as_str() {
+                "silences" => (self.silences, promise.broken) = timeline.judge(),
+                "verdicts" => promise.broken = timeline.judge_verdicts(),
+                _ => {}
+            }
         }
         self
     }

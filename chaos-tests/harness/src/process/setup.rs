@@ -54,8 +54,8 @@ pub(super) fn build(options: &Options) -> Result<World> {
         let words = ["--tunnels", tunnels, "--mtu", "1446", "--wait", "verified"];
         lab.create_network(network, &Vec::from_iter(1..=options.pools), &words)?;
     }
-    if has_gateway(options) {
-        add_gateway(&mut lab, options.pools)?;
+    if let Some(pool) = nemesis::gateway_pool(options) {
+        add_gateway(&mut lab, pool)?;
     }
     add_vms(&mut lab)?;
     let client_pool = ClientPool::of(&lab, (1..=all).collect())?;
@@ -78,7 +78,7 @@ pub(super) fn site(lab: &Lab) -> Site {
 
 /// In two thirds of the runs without a gateway.
 pub(super) fn is_main_shared(options: &Options) -> bool {
-    !has_gateway(options) && !options.seed.is_multiple_of(3)
+    nemesis::gateway_pool(options).is_none() && !options.seed.is_multiple_of(3)
 }
 
 fn mount_disks(lab: &mut Lab, controllers: u8) -> Result<BTreeMap<u8, Disk>> {
@@ -94,12 +94,6 @@ fn mount_disks(lab: &mut Lab, controllers: u8) -> Result<BTreeMap<u8, Disk>> {
         ))
     };
     (1..=controllers).map(mount).collect()
-}
-
-/// Half of the runs with all faults have a gateway. It is in the last pool, which must be a static one.
-fn has_gateway(options: &Options) -> bool {
-    let is_named = |names: &Vec<String>| names.iter().any(|name| name == nemesis::LINK.name);
-    options.pools > options.xapi_pools && options.faults.as_ref().map_or(options.seed % 2 == 1, is_named)
 }
 
 fn add_gateway(lab: &mut Lab, pool: u8) -> Result<()> {

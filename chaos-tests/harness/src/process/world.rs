@@ -48,6 +48,8 @@ pub(super) struct World {
     pub rejoining: BTreeSet<u8>,
     /// Hosts that started with an empty database.
     pub emptied: BTreeSet<HostName>,
+    /// The port of a VLAN that a fault has made anew.
+    pub replaced_port: Option<String>,
     /// Hosts that came back without their VMs' ports.
     pub unplugged: BTreeSet<HostName>,
     /// VMs that were restored in a pool, by its number and their reference.
@@ -85,6 +87,7 @@ impl World {
             fault_windows: Vec::new(),
             rejoining: BTreeSet::new(),
             emptied: BTreeSet::new(),
+            replaced_port: None,
             unplugged: BTreeSet::new(),
             guests: Vec::new(),
             journals: Vec::new(),
@@ -143,7 +146,7 @@ impl World {
     }
 
     /// Star-centers and standbys of the network that all VMs are in, as some replica has them.
-    fn role_holders(&self) -> Result<Vec<HostName>, String> {
+    pub fn role_holders(&self) -> Result<Vec<HostName>, String> {
         let consistency = asterism_api::v1::Consistency::Stale.into();
         let request =
             asterism_api::v1::GetTopologyRequest { consistency, network: Some(super::setup::MAIN.into()) };
@@ -294,6 +297,7 @@ impl World {
     pub fn came_back_empty(&mut self, host: HostName) {
         self.emptied.insert(host);
         self.unplugged.insert(host);
+        self.record.begin(Effect::VmsStopped(host));
     }
 
     /// Plugs in the VMs of hosts that have come back, where their networks are there again.
@@ -305,6 +309,7 @@ impl World {
             if self.lab.can_replug_vms(host)? {
                 self.lab.replug_vms(host)?;
                 self.unplugged.remove(&host);
+                self.record.end(Effect::VmsStopped(host));
                 self.record.end(Effect::HostDown(host));
             }
         }

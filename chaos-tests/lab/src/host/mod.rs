@@ -41,8 +41,8 @@ pub use vsctl::{BridgeRef, Vsctl};
 /// The bridge that holds a host's transport address.
 pub const TRANSPORT_BRIDGE: &str = "xenbr0";
 /// The bridge and the NIC with the VLANs of the site, on hosts that have them.
-pub(crate) const SITE_BRIDGE: &str = "xenbr2";
-pub(crate) const SITE_NIC: &str = "eth2";
+pub const SITE_BRIDGE: &str = "xenbr2";
+pub const SITE_NIC: &str = "eth2";
 
 /// How a host's OVSDB listens on its management address.
 #[derive(Clone, Debug)]

@@ -35,7 +35,7 @@ use crate::{
     xapi::XapiPool,
 };
 
-pub use vlan::OFFICE;
+pub use vlan::{OFFICE, TAG as OFFICE_TAG};
 pub use watch::AllRows;
 
 /// A running laboratory.

@@ -3,7 +3,7 @@
 //! The fabric's bridge is the physical switch. The machine is a VM behind an access port of a switch that no
 //! controller knows. That switch also counts the frames that no gateway may send.
 
-use asterism_xapi_sim::InterfaceSpec;
+use asterism_xapi_sim::{InterfaceSpec, Value};
 
 use super::Lab;
 use crate::{
@@ -15,7 +15,7 @@ use crate::{
 
 /// The machine's name, and the label of the VLAN's network in a XAPI pool.
 pub const OFFICE: &str = "office";
-const TAG: u16 = 120;
+pub const TAG: u16 = 120;
 
 #[derive(Debug)]
 pub(crate) struct Vlan {
@@ -57,6 +57,25 @@ impl Lab {
             })?;
         }
         Ok(self.gateway(pool))
+    }
+
+    /// Gives the network [`OFFICE`] of a XAPI pool another VLAN, host by host. Returns its bridge.
+    ///
+    /// # Errors
+    /// When the pool refuses a call.
+    pub fn retag_vlan(&self, pool: u8, tag: u16) -> Result<String> {
+        let xapi = self.xapi(pool)?.simulator();
+        for host in self.hosts.keys().filter(|host| host.pool == pool).map(|host| host.host_name()) {
+            xapi.remove_vlan(&host, OFFICE)
+                .and_then(|()| xapi.add_vlan(&host, "site", tag.into(), OFFICE))
+                .and_then(|()| xapi.call("PIF.plug", vec![Value::text(xapi.pif(&host, OFFICE))]))
+                .map_err(|error| LabError::Xapi {
+                    what: "replacing a VLAN".into(),
+                    source: Box::new(error),
+                })?;
+        }
+        let network = xapi.network(OFFICE);
+        Ok(xapi.database().text("network", &network, "bridge").to_owned())
     }
 
     /// The argument of `--gateway` for the VLAN.

@@ -1,6 +1,6 @@
-//! Hosts die, reboot with an empty database, hang, and lose a path or the VLAN.
+//! Hosts die, reboot with an empty database, hang, and lose a path.
 
-use asterism_lab::{Daemons, HostName, Result, Underlay};
+use asterism_lab::{Daemons, HostName, Result};
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
 use crate::{process::Effect, sim::Rng};
@@ -112,28 +112,4 @@ fn cut_path(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let what = format!("nothing passes between {one} and {other}");
     let hosts = [one, other].into();
     Ok(Injected::Installed(Installed { hosts, heal: Box::new(heal), ..Installed::passed(what) }))
-}
-
-/// Pulls the cable between a host and the gateway's VLAN.
-pub(in crate::process) const LINK: Nemesis = Nemesis {
-    name: "carrier",
-    about: "a host loses the VLAN of the gateway",
-    weight: 5,
-    lasts_ms: (200, 8_000),
-    available: |world| world.lab.office().map(drop).ok_or_else(|| "this run has no gateway".into()),
-    inject: cut_vlan,
-};
-
-fn cut_vlan(world: &mut World, rng: &mut Rng) -> Result<Injected> {
-    let hosts: Vec<HostName> =
-        world.free_hosts().into_iter().filter(|it| it.pool == world.options.pools).collect();
-    let host =
-        target!(rng.pick(&hosts).ok_or_else(|| "all hosts with the VLAN already have a fault".to_owned()));
-    world.record.begin(Effect::LinkDown(host));
-    world.lab.cut(host, Underlay::Vlan)?;
-    let heal = move |world: &mut World| {
-        world.record.end(Effect::LinkDown(host));
-        world.lab.fabric().put_back(&host.flat(), Underlay::Vlan)
-    };
-    Ok(Installed::of_host(host, format!("{host} lost the VLAN"), heal))
 }

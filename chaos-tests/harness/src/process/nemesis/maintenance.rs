@@ -20,7 +20,10 @@ pub(super) const BOND: Nemesis = Nemesis {
     about: "a host's tunnel NIC is bonded, and the bond undone",
     weight: 3,
     lasts_ms: (500, 8_000),
-    available: pool::has_xapi,
+    available: |world| match super::gateway_pool(&world.options) {
+        Some(pool) if world.lab.is_behind_xapi(pool) => Err("the gateway has the second NIC".into()),
+        Some(_) | None => pool::has_xapi(world),
+    },
     inject: bond,
 };
 

@@ -13,6 +13,7 @@ mod requests;
 mod reset;
 mod revert;
 mod sites;
+mod vlan;
 
 use std::{collections::BTreeSet, fmt};
 
@@ -90,7 +91,12 @@ pub const ALL: &[&Nemesis] = &[
     &host::FREEZE,
     &host::HANG,
     &host::PATH,
-    &LINK,
+    &vlan::LINK,
+    &vlan::BLOCK,
+    &vlan::OUTAGE,
+    &vlan::ROWS,
+    &vlan::BRIDGE,
+    &vlan::RETAG,
     &sites::CUT,
     &sites::FAR,
     &sites::LOSSY,
@@ -193,10 +199,10 @@ macro_rules! target {
 use target;
 
 pub(super) use clock::prepare as prepare_clock;
-pub(super) use host::LINK;
 pub(super) use members::replace;
 pub(super) use revert::await_readmissions;
 pub(super) use sites::prepare as prepare_sites;
+pub(super) use vlan::gateway_pool;
 
 #[cfg(test)]
 mod tests {

@@ -21,7 +21,8 @@ pub(super) fn judge(world: &World, before: &AllRows) -> Result<Result<(), String
         let Some(after) = after.get(host).filter(|_| !was_emptied) else { continue };
         let diff = before.clone().foreign().diff(&after.clone().foreign()).without_fence();
         let is_behind_xapi = world.lab.is_behind_xapi(host.pool);
-        if let Some(row) = diff.rows.iter().find(|row| is_touched(row, is_behind_xapi)) {
+        let mut rows = diff.rows.iter().filter(|row| row.name.is_none() || row.name != world.replaced_port);
+        if let Some(row) = rows.find(|row| is_touched(row, is_behind_xapi)) {
             return Ok(Err(format!("{host}: {row}")));
         }
     }

@@ -10,6 +10,7 @@ mod logs;
 mod records;
 mod service;
 mod silences;
+mod verdicts;
 
 use std::{
     collections::BTreeMap,
@@ -25,7 +26,7 @@ use super::{
 };
 
 pub(super) use silences::timeline;
-pub use silences::{Effect, Fault, Timeline};
+pub use silences::{Effect, Fault, Timeline, Verdict};
 
 /// Copies of one frame at one VM that indicate a loop rather than an uplink change.
 const RING: u8 = 5;
@@ -46,7 +47,7 @@ pub(super) struct Evidence<'a> {
     pub faults_ms: (u64, u64),
 }
 
-/// Runs the remaining checks, except that of the [`Timeline`], and lists every promise with its coverage.
+/// Runs the remaining checks, except those of the [`Timeline`], and lists every promise with its coverage.
 ///
 /// # Errors
 /// When a host or a log can't be read.
@@ -105,7 +106,8 @@ fn promises(seen: &Seen, frames: &str, (fences, records): (usize, usize), world:
     let terms = format!("{} terms", seen.history.leaders.len());
     let (controllers, hosts) = (world.members().len(), world.lab.hosts().count());
     let pools = seen.history.pools.count() + seen.networks.count();
-    let of: [(&str, String); 28] = [
+    let well = seen.verdicts.iter().filter(|verdict| verdict.is_well).count();
+    let of: [(&str, String); 29] = [
         ("faults happen", "the faults requested by name".into()),
         ("linearizable", history),
         ("exactly once", format!("{writes} writes")),
@@ -129,6 +131,7 @@ fn promises(seen: &Seen, frames: &str, (fences, records): (usize, usize), world:
         ("frames once", frames.to_owned()),
         ("networks apart", frames.to_owned()),
         ("silences", format!("{} VMs", world.lab.vms().count())),
+        ("verdicts", format!("{} of verify, {well} of them good", seen.verdicts.len())),
         ("heals", format!("{controllers} controllers, {hosts} hosts")),
         ("all pairs", format!("{} VMs", world.lab.vms().count())),
         ("stars", format!("{hosts} hosts")),

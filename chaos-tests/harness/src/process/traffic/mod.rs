@@ -1,10 +1,11 @@
-//! The client workload: operators, a watcher per replica and two event listeners. All use the real client in
-//! the operator's namespace.
+//! The client workload: operators, a watcher per replica, two event listeners and `verify`. All use the real
+//! client in the operator's namespace.
 
 mod caller;
 mod listener;
 mod networks;
 mod operator;
+mod verifier;
 mod watcher;
 
 use std::sync::Arc;
@@ -67,6 +68,7 @@ impl Traffic {
             for node in at.nodes() {
                 tasks.spawn_local(Watcher::new(&at, &seen, *node, ending.clone()).work());
             }
+            tasks.spawn_local(verifier::verify(at.clone(), seen.clone(), ending.clone()));
             let backwards: Vec<u8> = at.nodes().iter().rev().copied().collect();
             for nodes in [at.nodes(), &backwards] {
                 tasks.spawn_local(listen(at.client(nodes, listener::TIMEOUT), seen.clone(), ending.clone()));

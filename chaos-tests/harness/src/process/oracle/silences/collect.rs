@@ -6,6 +6,7 @@ use asterism_lab::{OFFICE, Result, probe};
 
 use super::{Effect, Fault, Gap, Timeline};
 use crate::process::{
+    nemesis::gateway_pool,
     oracle::{Evidence, delays},
     setup::{BYSTANDER, OTHER, is_main_shared},
     world::World,
@@ -39,9 +40,10 @@ pub(in crate::process) fn timeline(world: &World, evidence: &Evidence<'_>) -> Re
     };
     let mut gaps = evidence.gaps.iter().map(gap).collect::<Result<Vec<_>>>()?;
     gaps.sort_by_key(|gap| gap.from_ms);
-    let gateway_pool = world.lab.office().map(|_| world.options.pools);
+    let gateway_pool = gateway_pool(&world.options);
+    let verdicts = world.record.seen().verdicts.clone();
     let is_main_shared = is_main_shared(&world.options);
-    Ok(Timeline { hosts_per_pool: world.options.hosts, gateway_pool, is_main_shared, faults, gaps })
+    Ok(Timeline { hosts_per_pool: world.options.hosts, gateway_pool, is_main_shared, faults, gaps, verdicts })
 }
 
 /// Merges what the monitor, the switches' logs and late probes show. A frozen host is no stall.

@@ -15,7 +15,7 @@ use asterism_lab::HostName;
 use crate::process::{Silence, Violation};
 
 pub(in crate::process) use collect::timeline;
-pub use timeline::{Effect, Fault, Gap, Timeline};
+pub use timeline::{Effect, Fault, Gap, Timeline, Verdict};
 
 /// Each end of a gap is known to one probe interval.
 const PRECISION_MS: u64 = 2 * crate::process::PROBE_INTERVAL_MS;
@@ -25,6 +25,8 @@ const PLANNED_MS: u64 = 250;
 const FAILOVER_MS: u64 = 500;
 /// With a gateway, some hosts notice a failed root after 600 ms, and the standby may learn 100 ms late.
 const GATEWAY_FAILOVER_MS: u64 = 700;
+/// The probes of a VLAN fail, and root and standby exchange roles.
+const VLAN_FAILOVER_MS: u64 = 3_000;
 /// On a link between pools that has lost packets, BFD waits for up to 30 packets instead of 3.
 const LOSSY_LINK_MS: u64 = 2_700;
 /// A BFD session goes down, and comes up again with one packet a second.
@@ -78,6 +80,8 @@ struct Case<'a> {
     faults: Vec<Fault>,
     gateway_pool: Option<u8>,
     has_standbys: bool,
+    /// Whether a third host can tell which of two has lost the VLAN.
+    has_witness: bool,
 }
 
 impl<'a> Case<'a> {
@@ -88,14 +92,22 @@ impl<'a> Case<'a> {
             faults.retain(|fault| !fault.effect.converts());
         }
         if !gap.is_main {
-            faults.retain(|fault| !matches!(fault.effect, Effect::LinkDown(_)));
+            faults.retain(|fault| {
+                !matches!(fault.effect, Effect::LinkDown(_) | Effect::VlanBroken(_) | Effect::VlanGone)
+            });
             let may_share = gap.is_bystander || faults.iter().any(|it| it.effect == Effect::TunnelChange);
             if !(timeline.is_main_shared && may_share) {
                 faults.retain(|fault| !matches!(fault.effect, Effect::Move(_)));
             }
         }
         let gateway_pool = timeline.gateway_pool.filter(|_| gap.is_main);
-        Self { gap, faults, gateway_pool, has_standbys: timeline.hosts_per_pool > 1 }
+        Self {
+            gap,
+            faults,
+            gateway_pool,
+            has_standbys: timeline.hosts_per_pool > 1,
+            has_witness: timeline.hosts_per_pool > 2,
+        }
     }
 
     fn limit(&self) -> Limit {
@@ -128,7 +140,8 @@ impl<'a> Case<'a> {
         let is_only_path = |one: HostName, other: HostName| {
             // The root's standby has one uplink, unless the VLAN is its second.
             // The other uplinks of any other standby lead to another site.
-            let is_apart = self.active().any(|other| other.effect == Effect::SiteTransport);
+            let is_apart =
+                self.active().any(|other| matches!(other.effect, Effect::SiteTransport | Effect::VlanGone));
             let may_be_single =
                 (self.gateway_pool.is_none() || is_apart) && one.pool == other.pool || !self.has_standbys;
             may_be_single && (is_own(one) || is_own(other)) || may_be_mesh && is_own(one) && is_own(other)
@@ -144,6 +157,15 @@ impl<'a> Case<'a> {
                 let own = Limit { until_ms: with_leader(BFD_RESTART_MS), promise: "the root loses the VLAN" };
                 return Some(own.max(self.failover(fault, start)));
             }
+            Effect::VlanBroken(_) if self.gap.is_with_vlan() && !self.has_witness => {
+                (self.recovered_at(fault), "the VLAN fails between its only two hosts")
+            }
+            Effect::VlanGone if self.gap.is_with_vlan() => (self.recovered_at(fault), "no host has the VLAN"),
+            Effect::VlanBroken(_) | Effect::VlanGone => {
+                let promise = "the VLAN fails with its carrier up";
+                let own = Limit { until_ms: with_leader(VLAN_FAILOVER_MS), promise };
+                return Some(own.max(self.failover(fault, start)));
+            }
             Effect::Move(host) if self.gateway_pool == Some(host.pool) => {
                 (with_leader(FAILOVER_MS), "a gateway's root is moved")
             }
@@ -154,7 +176,7 @@ impl<'a> Case<'a> {
                 (self.recovered_at(fault), "the link between sites fails")
             }
             Effect::SiteTransport | Effect::SiteManagement => return None,
-            Effect::Move(_) | Effect::Disabled(_) => return None,
+            Effect::Move(_) | Effect::Disabled(_) | Effect::VmsStopped(_) => return None,
             Effect::Unmanaged(_) | Effect::XapiDown(_) | Effect::NoLeader => return None,
         };
         Some(Limit { until_ms, promise })
@@ -171,6 +193,7 @@ impl<'a> Case<'a> {
         let is_in_pool = |pool| failure.effect.unfit_hosts().iter().any(|host| host.pool == pool);
         let affects_standby = |other: &&Fault| {
             other.effect.converts()
+                || other.effect == Effect::VlanGone && self.gateway_pool.is_some_and(is_in_pool)
                 || matches!(other.effect, Effect::Move(host) if is_in_pool(host.pool))
                 || other.effect.unfit_hosts().iter().any(|host| is_in_pool(host.pool))
         };
@@ -198,13 +221,17 @@ impl<'a> Case<'a> {
         match fault.effect {
             // Probes wait in the queues of a stalled switch. They get lost afterwards, while BFD is down.
             Effect::Stall => fault.until_ms + BFD_RESTART_MS,
-            Effect::NoLeader | Effect::Unmanaged(_) | Effect::XapiDown(_) | Effect::SiteManagement => {
-                noticed_at(fault)
-            }
+            Effect::NoLeader
+            | Effect::Unmanaged(_)
+            | Effect::XapiDown(_)
+            | Effect::SiteManagement
+            | Effect::VmsStopped(_) => noticed_at(fault),
             Effect::HostDown(_)
             | Effect::PathCut(..)
             | Effect::SiteTransport
             | Effect::LinkDown(_)
+            | Effect::VlanBroken(_)
+            | Effect::VlanGone
             | Effect::Disabled(_)
             | Effect::Move(_)
             | Effect::Conversion
@@ -221,12 +248,16 @@ impl<'a> Case<'a> {
                     true
                 }
                 Effect::Stall => !is_short_stall(fault),
+                Effect::XapiDown(pool) if cause.effect == Effect::VlanGone => self.gateway_pool == Some(pool),
                 Effect::XapiDown(pool) => cause.effect.unfit_hosts().iter().any(|host| host.pool == pool),
                 // These wait for their new tunnels.
                 Effect::PathCut(..) | Effect::SiteTransport => {
                     matches!(cause.effect, Effect::Move(_) | Effect::Conversion | Effect::TunnelChange)
                 }
                 Effect::LinkDown(_)
+                | Effect::VlanBroken(_)
+                | Effect::VlanGone
+                | Effect::VmsStopped(_)
                 | Effect::Disabled(_)
                 | Effect::Move(_)
                 | Effect::Conversion
@@ -267,6 +298,9 @@ fn noticed_at(fault: &Fault) -> u64 {
         // The tunnel that was cut, or those of a new standby, must come up.
         Effect::PathCut(..) | Effect::SiteTransport | Effect::Move(_) => BFD_RESTART_MS,
         Effect::LinkDown(_)
+        | Effect::VlanBroken(_)
+        | Effect::VlanGone
+        | Effect::VmsStopped(_)
         | Effect::Disabled(_)
         | Effect::Conversion
         | Effect::TunnelChange

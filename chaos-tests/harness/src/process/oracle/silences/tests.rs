@@ -22,7 +22,14 @@ fn with_gap(faults: Faults, hosts: &[HostName], is_main: bool, gateway_pool: Opt
         from_ms: 20_000,
         until_ms: 80_000,
     };
-    Timeline { hosts_per_pool: 3, gateway_pool, is_main_shared: false, faults, gaps: vec![gap] }
+    Timeline {
+        hosts_per_pool: 3,
+        gateway_pool,
+        is_main_shared: false,
+        faults,
+        gaps: vec![gap],
+        verdicts: Vec::new(),
+    }
 }
 
 fn limit(faults: Faults) -> u64 {
@@ -91,6 +98,18 @@ fn the_vlan_needs_a_leader_only_when_roles_are_exchanged() {
     assert_eq!([limit(&[no_leader]), limit(&[no_leader, ROOT_DIES])], [250, 700]);
     assert_eq!(limit(&[(PathCut(PEER, ROOT), 19_990, 30_000)]), 700);
     assert_eq!([limit(&[link]), limit(&[no_leader, link])], [2_500, 8_000]);
+}
+
+#[test]
+fn a_broken_vlan_is_back_within_three_seconds_if_another_host_has_it() {
+    let limit = |faults: Faults, hosts: &[HostName], hosts_per_pool| {
+        Timeline { hosts_per_pool, ..with_gap(faults, hosts, true, Some(2)) }.judge().0[0].limit_ms
+    };
+    let (broken, gone) = ((VlanBroken(ROOT), 19_990, 30_000), (VlanGone, 19_990, 30_000));
+    assert_eq!([limit(&[broken], &[OWN], 3), limit(&[broken], &[OWN], 2)], [3_000, 16_000]);
+    assert_eq!(limit(&[(VlanBroken(STANDBY), 15_000, 22_000), broken], &[OWN], 3), 8_000);
+    assert_eq!([limit(&[gone], &[OWN], 3), limit(&[gone], &[OWN, PEER], 3)], [16_000, 3_000]);
+    assert_eq!(with_gap(&[broken, gone], &[OWN, PEER], false, Some(2)).judge().0[0].limit_ms, 250);
 }
 
 #[test]

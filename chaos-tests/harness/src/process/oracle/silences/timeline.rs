@@ -6,6 +6,8 @@ use std::fmt;
 use asterism_lab::HostName;
 use serde::{Deserialize, Serialize};
 
+use crate::process::setup::{BYSTANDER, MAIN, OTHER};
+
 /// All inputs of the judgement.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timeline {
@@ -18,6 +20,17 @@ pub struct Timeline {
     /// Ordered by their start.
     pub faults: Vec<Fault>,
     pub gaps: Vec<Gap>,
+    #[serde(default)]
+    pub verdicts: Vec<Verdict>,
+}
+
+/// An answer of `verify` about one network.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Verdict {
+    pub network: String,
+    pub asked_ms: u64,
+    pub answered_ms: u64,
+    pub is_well: bool,
 }
 
 /// A time in which one machine did not reach another.
@@ -51,6 +64,12 @@ pub enum Effect {
     PathCut(HostName, HostName),
     /// The host has no link to the gateway's VLAN.
     LinkDown(HostName),
+    /// The host has that link, but the VLAN's frames don't pass.
+    VlanBroken(HostName),
+    /// No host has the VLAN.
+    VlanGone,
+    /// The last part of [`Self::HostDown`], in which only the VMs are missing.
+    VmsStopped(HostName),
     /// The host forwards, but can't be written.
     Unmanaged(HostName),
     /// The tunnels between sites are slow, lossy, saturated or cut.
@@ -73,6 +92,20 @@ pub enum Effect {
     Stall,
 }
 
+impl Gap {
+    pub fn network(&self) -> &'static str {
+        match (self.is_main, self.is_bystander) {
+            (true, _) => MAIN,
+            (false, true) => BYSTANDER,
+            (false, false) => OTHER,
+        }
+    }
+
+    pub fn is_with_vlan(&self) -> bool {
+        self.hosts.len() == 1
+    }
+}
+
 impl Fault {
     pub fn length_ms(&self) -> u64 {
         self.until_ms - self.from_ms
@@ -92,10 +125,12 @@ impl Effect {
     /// The hosts that can't hold a role meanwhile.
     pub fn unfit_hosts(self) -> Vec<HostName> {
         match self {
-            Self::HostDown(host) | Self::LinkDown(host) | Self::Disabled(host) => vec![host],
+            Self::HostDown(host) | Self::LinkDown(host) | Self::VlanBroken(host) | Self::Disabled(host) => {
+                vec![host]
+            }
             Self::PathCut(one, other) => vec![one, other],
             Self::Unmanaged(_) | Self::XapiDown(_) | Self::NoLeader => Vec::new(),
-            Self::SiteTransport | Self::SiteManagement => Vec::new(),
+            Self::SiteTransport | Self::SiteManagement | Self::VlanGone | Self::VmsStopped(_) => Vec::new(),
             Self::Move(_) | Self::Conversion | Self::TunnelChange | Self::Stall => Vec::new(),
         }
     }
@@ -108,6 +143,9 @@ impl fmt::Display for Fault {
             Effect::HostDown(host) => write!(f, "{host} is down"),
             Effect::PathCut(one, other) => write!(f, "no path between {one} and {other}"),
             Effect::LinkDown(host) => write!(f, "{host} has no link to the VLAN"),
+            Effect::VlanBroken(host) => write!(f, "the VLAN does not pass at {host}"),
+            Effect::VlanGone => write!(f, "no host has the VLAN"),
+            Effect::VmsStopped(host) => write!(f, "the VMs of {host} are stopped"),
             Effect::Unmanaged(host) => write!(f, "{host} can't be written"),
             Effect::SiteTransport => write!(f, "bad transport links between sites"),
             Effect::SiteManagement => write!(f, "bad management links between sites"),

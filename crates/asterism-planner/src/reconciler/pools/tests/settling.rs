@@ -149,7 +149,7 @@ fn a_missing_address_is_reported_from_when_it_has_lasted_until_it_is_back() {
 fn a_host_that_has_answered_gets_the_ca_again_only_after_a_start_and_is_named_if_that_hangs() {
     let mut fixture = Fixture::carrying();
     for host in [HostId(1), HostId(2)] {
-        fixture.handle(Event::Picture { host, picture: Arc::default() });
+        fixture.handle(Event::Picture { host, picture: Arc::new(asterism_testkit::host::empty()) });
         fixture.handle(Event::SessionLost { host, why: "no answer".into() });
     }
     fixture.called_within(timing::CA_SILENCE * 2);

@@ -109,7 +109,7 @@ async fn external_alarms_reach_a_webhook_although_the_leader_is_killed() {
     setup.ok("webhook test chat");
     set(&setup, 0, "hanging", &format!("http://{}/", hanging.local_addr().unwrap()));
     setup.add_pool("p1", &["a", "b", "c"]);
-    let (silent, refusing) = (pool::pool(71, 1), pool::pool(72, 1));
+    let (silent, refusing) = (pool::pool(171, 1), pool::pool(172, 1));
     setup.cluster.add_xapi_pool("x1", &silent).await;
     setup.cluster.add_xapi_pool("x2", &refusing).await;
     let files =

@@ -23,8 +23,14 @@ pub(crate) struct Before {
 impl Before {
     /// `None` if no difference is recorded for the operation.
     pub fn of(state: &NetworkState, operation: &Operation) -> Option<Self> {
-        let resource =
-            Resource::changed_by(operation).filter(|_| state.level >= FeatureLevel::DIFFERENCES)?;
+        if state.level < FeatureLevel::DIFFERENCES {
+            return None;
+        }
+        let resource = if let Operation::BindGateway { network, .. } = operation {
+            Resource::Network(state.networks.get(network)?.name.clone())
+        } else {
+            Resource::changed_by(operation)?
+        };
         let value = if let Operation::RenameNetwork { network, .. } = operation {
             value_of(state, &Resource::Network(network.clone()))
         } else {

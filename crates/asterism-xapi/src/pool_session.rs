@@ -7,7 +7,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use asterism_model::{
-    CallOutcome, CertificateFingerprint, ObservedPool, PoolCall, PoolId, PoolInventory, XapiAddress, XapiUuid,
+    CallOutcome, CertificateFingerprint, ObservedPool, PoolCall, PoolId, PoolInventory, XapiAddress,
 };
 use tokio::{
     sync::{mpsc, oneshot, watch},

@@ -95,7 +95,7 @@ async fn no_quorum_gives_503_and_a_lost_answer_gives_504_with_the_id_for_a_retry
     let (mut cluster, _host, _) = start().await;
     let relays = [Relay::plain(&cluster)];
     let config = ClientConfig { timeout: Duration::from_secs(2), ..Relay::config(&relays) };
-    let api = Caller::Proxy(Client::new(config).unwrap());
+    let api = Caller::Proxy(Client::new(config).unwrap().into());
     relays[0].fail(vec![Fault::no_quorum(); 1000]);
     assert_eq!(api.get("/v1/health").await.expect(503)["reason"], "no_quorum");
 

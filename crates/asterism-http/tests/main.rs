@@ -47,7 +47,7 @@ enum Caller {
     /// HTTPS to the replica's port.
     Direct(client::Channel),
     /// The routes in this process, as in `asterctl proxy`.
-    Proxy(Client),
+    Proxy(Box<Client>),
 }
 
 struct Answer {
@@ -98,7 +98,7 @@ impl Caller {
                     expires: i64::MAX,
                 };
                 let (_running, stopped) = watch::channel(false);
-                let backend = asterism_http::Backend { client: client.clone(), identity, stopped };
+                let backend = asterism_http::Backend { client: Client::clone(client), identity, stopped };
                 asterism_http::Api::new(1 << 16).respond(backend, request).await
             }
         };

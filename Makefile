@@ -24,7 +24,7 @@ PROFILE := dist
 PACKAGED := $(or $(CARGO_TARGET_DIR),target)/$(patsubst dev,debug,$(PROFILE))
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build deb rpm npm demo check test test-external test-all upgrade-test install-test first-ping-test e2e-kernel lint audit fmt bench cost chaos chaos-long chaos-self-test fuzz
+.PHONY: help setup build deb rpm npm demo check test test-external test-all upgrade-test install-test first-ping-test host-test e2e-kernel lint audit fmt bench cost chaos chaos-long chaos-self-test fuzz
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -77,6 +77,11 @@ install-test: deb ## as root: install, upgrade and purge the packages on new Deb
 first-ping-test: deb ## as root: follow README on new Debian systems, from the packages to a ping between two VMs
 	@.ci/setup.sh mmdebstrap systemd-container
 	chaos-tests/releases/first-ping.sh $(RELEASE)
+
+host-test: setup ## as root: run `host prepare --encryption` on new Debian 12 and 13 systems
+	@.ci/setup.sh mmdebstrap systemd-container
+	cargo build --workspace --bins --locked
+	chaos-tests/releases/host-test.sh $(or $(CARGO_TARGET_DIR),target)/debug/asterctl $(or $(RELEASES),bookworm trixie)
 
 audit: ## compare Cargo.lock with RustSec's advisories; ADVISORY_DB=DIR names a clone of them
 	.ci/audit.sh $(ADVISORY_DB)

@@ -22,6 +22,27 @@ container() (
     exec systemd-nspawn "${options[@]}" --directory "$@" </dev/null
 )
 
+# boot_guest ROOT STEP [UNIT]: boots without a network, runs `/srv/guest STEP` after that unit, and powers off.
+boot_guest() {
+    rm -f "$1"/srv/{log,passed}
+    cat >"$1/etc/systemd/system/install-test.service" <<END
+[Unit]
+Wants=dbus.socket ${3:-}
+After=${3:-}
+SuccessAction=poweroff
+FailureAction=poweroff
+
+[Service]
+Type=oneshot
+TimeoutStartSec=15min
+ExecStart=/srv/guest $2
+ExecStart=touch /srv/passed
+StandardOutput=append:/srv/log
+END
+    container "$1" --private-network --boot -- --unit=install-test.service >"$scratch/console" 2>&1 || cat "$scratch/console"
+    cat "$1/srv/log" && [ -e "$1/srv/passed" ]
+}
+
 # A host's systemd gives each container a cgroup. Without systemd, the containers get one below this script's cgroup.
 create_cgroup() {
     [ ! -d /run/systemd/system ] || return 0

@@ -37,7 +37,7 @@ main() {
         install chaos-tests/releases/install-test-guest.sh "$root/srv/guest"
         container "$root" /srv/guest download "$mirror"
         echo "== $release: boot (after $SECONDS s)"
-        boot "$root" || fail "the test failed on $release"
+        boot_guest "$root" test || fail "the test failed on $release"
     done
     echo "== passed on $* in $SECONDS s"
 }
@@ -47,24 +47,6 @@ make_in_copy() {
     rm -rf --one-file-system "$scratch/copy"
     cp -a "$1" "$scratch/copy"
     chaos-tests/releases/install-test-source.sh "$scratch/copy" "${BUILD_USER:-tester}" "${@:2}"
-}
-
-boot() {
-    cat >"$1/etc/systemd/system/install-test.service" <<END
-[Unit]
-Wants=dbus.socket
-SuccessAction=poweroff
-FailureAction=poweroff
-
-[Service]
-Type=oneshot
-TimeoutStartSec=15min
-ExecStart=/srv/guest test
-ExecStart=touch /srv/passed
-StandardOutput=append:/srv/log
-END
-    container "$1" --private-network --boot -- --unit=install-test.service >"$scratch/console" 2>&1 || cat "$scratch/console"
-    cat "$1/srv/log" && [ -e "$1/srv/passed" ]
 }
 
 main "$@"

@@ -16,9 +16,9 @@ action=start
 cmp -s strongswan.conf /etc/strongswan.d/asterism.conf || action=restart
 install -D -m 0644 strongswan.conf /etc/strongswan.d/asterism.conf
 # The monitor needs the program `ipsec`, which Debian 13's package `strongswan` lacks, and AES-GCM.
-DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-remove --no-upgrade openvswitch-ipsec nftables \
-    strongswan-starter strongswan-charon libstrongswan-standard-plugins ||
-    fail "apt can't install the packages; run 'apt-get update', and remove any other IKE daemon"
+DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-remove --no-upgrade -o Dpkg::Options::=--force-confold \
+    openvswitch-ipsec nftables strongswan-starter strongswan-charon libstrongswan-standard-plugins ||
+    fail "apt can't install the packages; run 'apt-get update', and remove any other IKE daemon, such as charon-systemd"
 
 # A restart interrupts encrypted traffic.
 is_running || action=restart

@@ -129,7 +129,7 @@ await_tls() {
 
 # Begins a handshake. To complete it takes a controller's key, which no host may have.
 tls_problem() {
-    timeout 10 openssl s_client -connect "$address:6640" -nameopt RFC2253 </dev/null >handshake 2>&1 || true
+    timeout 10 openssl s_client -connect "$address:6640" -no-CAfile -nameopt RFC2253 </dev/null >handshake 2>&1 || true
     table=db:Open_vSwitch,SSL
     if ! grep -q ^CONNECTED handshake; then
         echo "nothing answers at $address:6640. ovsdb-server needs" \

@@ -38,7 +38,7 @@ servers() {
     refused ours "does not ask for a controller's certificate"
 
     server "$managers"
-    vsctl set-manager ptcp:6640 -- set Manager ptcp:6640 read_only=true 'external_ids:note="a: b"'
+    vsctl set-manager ptcp:6640 -- set Manager ptcp:6640 inactivity_probe=9000 'external_ids:note="a: b"'
     refused ours "does not answer with the new certificate"
     exits 0 ovsdb-client list-dbs tcp:$ip:6640
 }
@@ -46,7 +46,7 @@ servers() {
 authorities() {
     server "${usual[@]}"
     exits 0 prepare ours
-    connect ours monitor Open_vSwitch next_cfg >session 2>&1 &
+    connect ours monitor Open_vSwitch Open_vSwitch next_cfg >session 2>&1 &
     local session=$!
     until [ -s session ]; do sleep 0.05; done
     exits 0 prepare ours
@@ -112,7 +112,7 @@ refused() {
 }
 
 settings() {
-    vsctl get-ssl -- --columns=target,read_only,external_ids list Manager
+    vsctl get-ssl -- --columns=target,inactivity_probe,external_ids list Manager
     find /etc/openvswitch /usr/local/libexec -type f -exec sha256sum {} + | sort
 }
 

@@ -114,8 +114,8 @@ fn errors_give_line_and_column() {
         a.yaml:5:3: unknown field `mut`, expected one of `name`, `description`, `encapsulation`, `mtu`, `requested_vni`, `shape`, `resilience`, `detection`, `is_encrypted`, `authentication`, `pools`, `preferred_pool`, `gateway`, `tunnels`
         a.yaml:6:3: duplicate mapping key `mtu` is not allowed here
         a.yaml:5:8: `70000` is not valid; expected a whole number up to 65535, without unit, separators or leading zeros
-        a.yaml:5:3: the number has a leading zero or a point; expected a whole number up to 65535, without unit, separators or leading zeros
-        a.yaml:5:3: the number has a leading zero or a point; expected a whole number up to 65535, without unit, separators or leading zeros
+        a.yaml:5:8: the number has a leading zero or a point; expected a whole number up to 65535, without unit, separators or leading zeros
+        a.yaml:5:8: the number has a leading zero or a point; expected a whole number up to 65535, without unit, separators or leading zeros
         a.yaml:5:8: invalid type: map, expected a whole number up to 65535, without unit, separators or leading zeros
         a.yaml:5:8: no anchor of this name precedes the alias in its document
         a.yaml:6:8: no value, expected `stars` or `mesh`

@@ -13,7 +13,7 @@ async fn on_vlan(seed: u8) -> (Simulator, Cluster) {
     let pool = pool(seed, 2);
     for (host, number) in [("h1", 1), ("h2", 2)] {
         pool.add_vlan(host, MANAGEMENT, 32, VLAN).unwrap();
-        pool.set_address(host, VLAN, Some(([127, 32, seed, number].into(), 24)));
+        pool.set_address(host, VLAN, Some(([10, 32, seed, number].into(), 24)));
     }
     let mut replica = with_pool(&pool).await;
     replica.call(transports::create("blue", VLAN)).await.unwrap();

@@ -27,6 +27,10 @@ const FAILOVER_MS: u64 = 500;
 const GATEWAY_FAILOVER_MS: u64 = 700;
 /// The probes of a VLAN fail, and root and standby exchange roles.
 const VLAN_FAILOVER_MS: u64 = 3_000;
+/// A probe of a VLAN counts this long after its return. From its third failure in a row, that doubles.
+const PROBE_RETURN_MS: u64 = 3_500;
+/// A probe that has worked this long begins a new row of failures.
+const PROBE_STABLE_MS: u64 = 10_000;
 /// On a link between pools that has lost packets, BFD waits for up to 30 packets instead of 3.
 const LOSSY_LINK_MS: u64 = 2_700;
 /// A BFD session goes down, and comes up again with one packet a second.
@@ -160,6 +164,12 @@ impl<'a> Case<'a> {
             Effect::VlanBroken(_) if self.gap.is_with_vlan() && !self.has_witness => {
                 (self.recovered_at(fault), "the VLAN fails between its only two hosts")
             }
+            Effect::VlanBroken(host) if self.gap.is_with_vlan() && self.witnessed_at(host, start) > start => {
+                let due = self.postponed(start, self.witnessed_at(host, start) + VLAN_FAILOVER_MS, fault);
+                let promise = "the VLAN fails after it has flapped at other hosts";
+                let own = Limit { until_ms: due.min(self.recovered_at(fault)), promise };
+                return Some(own.max(self.failover(fault, start)));
+            }
             Effect::VlanGone if self.gap.is_with_vlan() => (self.recovered_at(fault), "no host has the VLAN"),
             Effect::VlanBroken(_) | Effect::VlanGone => {
                 let promise = "the VLAN fails with its carrier up";
@@ -180,6 +190,21 @@ impl<'a> Case<'a> {
             Effect::Unmanaged(_) | Effect::XapiDown(_) | Effect::NoLeader => return None,
         };
         Some(Limit { until_ms, promise })
+    }
+
+    /// When the probes between the other hosts count against this one, if they have flapped before `start`.
+    fn witnessed_at(&self, host: HostName, start: u64) -> u64 {
+        let fails_them = |fault: &&Fault| {
+            fault.effect == Effect::VlanGone
+                || matches!(fault.effect, Effect::VlanBroken(other) | Effect::LinkDown(other) | Effect::HostDown(other)
+                    if other != host && other.pool == host.pool)
+        };
+        let (mut failures, mut up_at) = (0_u32, 0);
+        for fault in self.faults.iter().filter(|fault| fault.from_ms <= start).filter(fails_them) {
+            failures = if fault.from_ms < up_at + PROBE_STABLE_MS { failures + 1 } else { 1 };
+            up_at = up_at.max(fault.until_ms + BFD_RESTART_MS);
+        }
+        if failures < 3 { 0 } else { up_at + (PROBE_RETURN_MS << (failures - 2).min(3)) }
     }
 
     /// The machine on the VLAN counts as part of the gateway's pool.

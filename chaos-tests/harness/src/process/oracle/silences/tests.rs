@@ -107,7 +107,11 @@ fn a_broken_vlan_is_back_within_three_seconds_if_another_host_has_it() {
     };
     let (broken, gone) = ((VlanBroken(ROOT), 19_990, 30_000), (VlanGone, 19_990, 30_000));
     assert_eq!([limit(&[broken], &[OWN], 3), limit(&[broken], &[OWN], 2)], [3_000, 16_000]);
-    assert_eq!(limit(&[(VlanBroken(STANDBY), 15_000, 22_000), broken], &[OWN], 3), 8_000);
+    assert_eq!(limit(&[(VlanBroken(STANDBY), 15_000, 22_000), broken], &[OWN], 3), 16_000);
+    let flapped = |host| [4_000, 8_000, 12_000].map(|at| (VlanBroken(host), at, at + 1_000));
+    let after = |earlier: Faults| limit(&[earlier, &[broken]].concat(), &[OWN], 3);
+    assert_eq!([after(&flapped(STANDBY)[1..]), after(&flapped(ROOT))], [3_000; 2]);
+    assert_eq!(after(&flapped(STANDBY)), 5_500);
     assert_eq!([limit(&[gone], &[OWN], 3), limit(&[gone], &[OWN, PEER], 3)], [16_000, 3_000]);
     assert_eq!(with_gap(&[broken, gone], &[OWN, PEER], false, Some(2)).judge().0[0].limit_ms, 250);
 }

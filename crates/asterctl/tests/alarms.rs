@@ -41,7 +41,8 @@ test!(a_webhook_is_set_and_tested_by_admins_and_its_url_stays_secret, |setup| {
 
     setup.cluster.issue("olga", AccessRole::Operator);
     for words in ["set chat --url-file $DIR/url", "set chat --url-file $DIR/url --dry-run", "list"] {
-        let output = setup.run(&format!("webhook {words} --cert $DIR/olga.pem --key $DIR/olga.key"));
+        let output =
+            setup.run(&format!("webhook {words} --endpoints $NODE --cert $DIR/olga.pem --key $DIR/olga.key"));
         has(&String::from_utf8_lossy(&output.stderr), "not permitted");
     }
     printed.extend(["webhook list -o json", "audit -o json", "events", "export"].map(|it| setup.ok(it)));
@@ -109,6 +110,14 @@ async fn external_alarms_reach_a_webhook_although_the_leader_is_killed() {
     setup.ok("webhook test chat");
     set(&setup, 0, "hanging", &format!("http://{}/", hanging.local_addr().unwrap()));
     setup.add_pool("p1", &["a", "b", "c"]);
+    setup.add_pool("p2", &["a"]);
+    setup.add_pool("p3", &["a", "b"]);
+    for words in ["gone --pool p2", "shared --pool p2 --tunnels shared", "far --pool p3"] {
+        setup.ok(&format!("network create {words}"));
+    }
+    setup.attach(3, "ast1", "web").await;
+    let bridges = setup.hosts[3].vsctl(&["list-br"]);
+    let trunk = bridges.lines().find(|name| name.starts_with("astz")).unwrap();
     let (silent, refusing) = (pool::pool(171, 1), pool::pool(172, 1));
     setup.cluster.add_xapi_pool("x1", &silent).await;
     setup.cluster.add_xapi_pool("x2", &refusing).await;
@@ -125,8 +134,9 @@ async fn external_alarms_reach_a_webhook_although_the_leader_is_killed() {
         fs::remove_dir_all(&backups).and_then(|()| fs::write(&backups, ""))
     })
     .await;
-    setup.ok("pool add unsaved --wait committed");
-    setup.hosts[0].kill();
+    setup.ok("network delete gone --yes --wait committed");
+    setup.hosts[3].vsctl(&["add-port", trunk, "stray"]);
+    [0, 4, 5].into_iter().for_each(|host| setup.hosts[host].kill());
     setup.hosts[1].vsctl(&["set", "Open_vSwitch", ".", "external_ids:asterism-fence=damaged"]);
     silent.stop_toolstack("h1");
     refusing.set_password("another");
@@ -138,6 +148,9 @@ async fn external_alarms_reach_a_webhook_although_the_leader_is_killed() {
         "backup_overdue:controller/2",
         "unreachable:host/p1/a",
         "blocked:host/p1/b",
+        "stranded:network/gone",
+        "exposed:network/",
+        "pool_unreachable:pool/p3",
         "xapi_unreachable:pool/x1",
         "account_refused:pool/x2",
         "webhook_failing:webhook/chat",
@@ -154,7 +167,8 @@ async fn external_alarms_reach_a_webhook_although_the_leader_is_killed() {
     fs::set_permissions(&key, Permissions::from_mode(0o600)).unwrap();
     setup.cluster.restart(3);
     fs::remove_file(&backups).unwrap();
-    setup.hosts[0].restart();
+    [0, 4, 5].into_iter().for_each(|host| setup.hosts[host].restart());
+    setup.hosts[3].vsctl(&["del-port", "stray", "--", "del-port", "web"]);
     setup.hosts[1].vsctl(&["remove", "Open_vSwitch", ".", "external_ids", "asterism-fence"]);
     silent.start_toolstack("h1");
     refusing.set_password(pool::PASSWORD);

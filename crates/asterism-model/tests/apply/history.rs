@@ -23,7 +23,7 @@ fn a_report_counts_once_is_no_change_and_displaces_only_its_own_kind() {
 #[test]
 fn from_level_5_a_change_records_its_difference() {
     let changes = [
-        ("update blue mtu=1400 gateway=p1:site:120", "gateway.vlan none -> 120, mtu 1426 -> 1400"),
+        ("update blue mtu=1400 gateway=p1:site:120", "gateway.vlan none -> 120, mtu 1430 -> 1400"),
         ("network red p1 gateway=p1:site:7", "gateway.vlan none -> 7"),
         ("settings bfd=100", "bfd_budget 4000 -> 100"),
     ];

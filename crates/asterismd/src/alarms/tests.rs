@@ -144,7 +144,7 @@ fn an_alarm_outlasts_its_text_its_severity_and_the_name_of_its_network() {
 #[test]
 fn an_alarm_of_shared_tunnels_outlasts_the_network_that_it_names() {
     let mut leader = Leader::new();
-    ["update blue tunnels=shared", "network red p1 tunnels=shared"]
+    ["update blue mtu=1400 tunnels=shared", "network red p1 tunnels=shared"]
         .into_iter()
         .for_each(|it| leader.apply(it));
     let began = leader.run(10, &[v1::Problem { shared_with: vec!["red".into()], ..broken(Kind::CutOff) }]);

@@ -21,7 +21,7 @@ fn external_faults_of_a_network_are_told_with_their_vms() {
         let ids = ["gateway:network/1", "unreachable:host/p2/h1", "frames_lost:host/p1/h2"];
         hosts.iter().try_for_each(|host| lab.cut(*host, Underlay::Vlan))?;
         lab.kill_host(FAR)?;
-        lab.host(hosts[1])?.vsctl().run("set-fail-mode ast1 secure")?;
+        lab.host(hosts[1])?.vsctl().run("set Port vm-blue-p1h2 protected=true")?;
         let began = told(&lab, &receiver, "alarm_began", &ids)?;
         assert_eq!(began[1]["fields"]["vms"], "vm-blue-p2h1 (blue)");
         lab.controller_mut(1)?.kill()?;
@@ -29,7 +29,7 @@ fn external_faults_of_a_network_are_told_with_their_vms() {
         wait::until("the stop is told", TIMEOUT, || receiver.find("alarm_ended", &["no_quorum:cluster"]))?;
         hosts.iter().try_for_each(|host| lab.restore(*host, Underlay::Vlan))?;
         lab.revive_host(FAR)?;
-        lab.host(hosts[1])?.vsctl().run("del-fail-mode ast1")?;
+        lab.host(hosts[1])?.vsctl().run("set Port vm-blue-p1h2 protected=false")?;
         let ended = told(&lab, &receiver, "alarm_ended", &ids)?;
         assert_eq!(began[0]["fields"]["since"], ended[0]["fields"]["since"]);
 

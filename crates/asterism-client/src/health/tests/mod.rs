@@ -339,6 +339,7 @@ fn checks_are_a_table_and_a_document() {
               "check": "disk",
               "about": "replica 2",
               "what": "100 MiB free under its data_dir, of 20 GiB; the alarm is at 512 MiB",
+              "alarm": "disk_full",
               "remedy": "free disk space there; a full disk stops the controller"
             },
             {
@@ -346,6 +347,7 @@ fn checks_are_a_table_and_a_document() {
               "check": "clock",
               "about": "replica 2",
               "what": "its clock is 2500 ms behind the clock of the contacted controller",
+              "alarm": "wrong_clock",
               "remedy": "run chrony or another NTP client on every controller"
             }
           ]

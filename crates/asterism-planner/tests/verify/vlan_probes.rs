@@ -11,10 +11,12 @@ const A: HostId = HostId(1);
 const B: HostId = HostId(2);
 const C: HostId = HostId(3);
 
-/// One pool, without a leader. `A` will be the root, and `B` its standby.
+/// One pool, with a network that is not planned yet. `A` will be the root, and `B` its standby.
 fn pool(level: u32, hosts: u32) -> World {
     let hosts = Vec::from_iter((1..=hosts).map(|it| format!("host p/h{it} 10.0.0.{it}"))).join("\n");
-    World::of(&format!("level {level}\npool p\n{hosts}\nnetwork n p resilience=dual gateway=p:site:120"))
+    let mut world = started(World::of(&format!("level {level}\npool p\n{hosts}")));
+    world.operate("network n p resilience=dual gateway=p:site:120");
+    world
 }
 
 fn started(mut world: World) -> World {
@@ -24,7 +26,8 @@ fn started(mut world: World) -> World {
 }
 
 fn joined(hosts: u32) -> World {
-    let world = started(pool(5, hosts));
+    let mut world = pool(5, hosts);
+    world.settle();
     assert_eq!((root(&world), problems(&world)), (A, String::new()));
     world
 }
@@ -141,7 +144,6 @@ fn a_vlan_that_fails_and_returns_as_a_whole_moves_nothing() {
 fn a_new_gateway_finds_the_hosts_whose_ports_have_the_vlan() {
     let mut world = pool(5, 5);
     [A, B, C].into_iter().for_each(|host| world.set_vlan_blocked(host, true));
-    world.elect();
     run(&mut world, 2000);
     assert_problem(&world, "ComingUp", "waits for probes");
     world.settle();
@@ -213,20 +215,24 @@ fn a_move_to_a_host_whose_port_blocks_is_cancelled() {
 #[test]
 fn ports_that_fail_in_turn_do_not_keep_moving_the_root() {
     let mut world = joined(3);
-    for _ in 0..20 {
-        let host = root(&world);
-        for (is_blocked, time) in [(true, 1000), (false, 4000)] {
-            world.set_vlan_blocked(host, is_blocked);
-            run(&mut world, time);
+    let mut three_rounds = || {
+        for host in [A, B, C].repeat(3) {
+            for (is_blocked, time) in [(true, 1000), (false, 4000)] {
+                world.set_vlan_blocked(host, is_blocked);
+                run(&mut world, time);
+            }
         }
-    }
-    assert!(elections(&world) <= 10, "{}", elections(&world));
+        elections(&world)
+    };
+    let first = three_rounds();
+    assert!(first > 0);
+    assert_eq!(three_rounds(), first);
 }
 
 #[test]
 fn without_probes_the_vlan_is_not_proven_and_rows_are_named() {
     for (level, hosts, text) in [(5, 1, "no second host"), (4, 3, "need feature level 5")] {
-        let mut world = started(pool(level, hosts));
+        let mut world = pool(level, hosts);
         edit_site(&mut world, A, |site| (site.is_secure, site.nics[0].mtu) = (true, Some(1400)));
         world.settle();
         for text in [text, "fail_mode=secure", "VLAN 1400: larger packets from its VMs are lost"] {
@@ -241,7 +247,8 @@ fn an_untagged_gateway_on_a_native_vlan_names_the_tag() {
     let mut world = pool(5, 1);
     world.operate("update n gateway=p:site");
     edit_site(&mut world, A, |site| site.nics[0].tag = 10);
-    assert_problem(&started(world), "Broken", "add `vlan=10`");
+    world.settle();
+    assert_problem(&world, "Broken", "add `vlan=10`");
 }
 
 #[test]

@@ -135,6 +135,9 @@ fn hint(error: &anyhow::Error) -> &'static str {
         Some(failure) if failure.is(Reason::PasswordMissing) && failure.field == "access.password" => {
             "; check the address, and add --password or --password-file"
         }
+        Some(failure) if failure.is_unknown_call() && failure.message.is_empty() => {
+            "the controller runs an older version, which lacks this command; see `asterctl upgrade status`"
+        }
         Some(_) | None => "",
     }
 }

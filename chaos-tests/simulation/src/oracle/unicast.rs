@@ -160,7 +160,10 @@ impl World {
     fn is_unsettled(&self, network: NetworkId) -> bool {
         let switches = BTreeSet::from_iter(self.segments[&network].interfaces.iter().map(|end| end.switch));
         let carries = |owner| owner == network || switches.iter().any(|it| it.trunk() == Some(owner));
+        let mut due =
+            self.machines.iter().filter(|it| it.is_probe_due).flat_map(|it| &it.db.rows.vlan_probes);
         self.fabric.ends.values().any(|end| end.coming != end.reported && carries(end.network))
+            || due.any(|probe| probe.id.network == network)
             || switches.into_iter().any(|switch| match switch {
                 Switch::Host(_) | Switch::Trunk(..) => self.is_out_of_reach(switch),
                 Switch::Site(_) => !self.has_gateway(network),

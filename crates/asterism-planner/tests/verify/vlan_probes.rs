@@ -254,15 +254,15 @@ fn an_untagged_gateway_on_a_native_vlan_names_the_tag() {
 #[test]
 fn ports_reach_another_bridge_only_after_the_switch_has_removed_them() {
     let mut world = joined(2);
-    for it in world.hosts.values_mut() {
-        let other =
-            SiteBridge { name: "other".into(), ..it.rows.site_bridges.values().next().unwrap().clone() };
-        it.edit(|rows| rows.site_bridges.extend([(RowUuid(7), other)]));
-    }
-    [A, B].into_iter().for_each(|host| world.changed(host));
-    world.settle();
-    world.hosts.get_mut(&A).unwrap().is_stalled = true;
-    world.operate("update n gateway=p:other:120");
+    let it = world.hosts.get_mut(&A).unwrap();
+    it.is_stalled = true;
+    it.edit(|rows| {
+        let old = rows.site_bridges.values_mut().next().unwrap();
+        let new = old.clone();
+        old.name = "old".into();
+        rows.site_bridges.insert(RowUuid(7), new);
+    });
+    world.changed(A);
     run(&mut world, 1000);
     let it = world.hosts.get_mut(&A).unwrap();
     assert!(it.rows.vlan_ports.is_empty() && it.rows.vlan_probes[0].ends[0].is_none());

@@ -6,7 +6,7 @@ use asterism_lab::{HostName, Lab, OFFICE, Result, Tool, wait};
 
 use super::{
     super::stage::{self, CALM, PATIENCE, end_to_end, wait_for_output},
-    BLUE, FAR, joined, plan, settle, vm_on,
+    BLUE, FAR, isolated, joined, plan, settle, vm_on,
 };
 
 const PROMISE: Duration = Duration::from_secs(3);
@@ -77,22 +77,24 @@ fn external_a_dead_vlan_is_reported_and_probes_form_no_loop_after_a_reset() {
 
 /// Whether a switch connects a patch whose peer has moved depends on the bridges' names.
 #[test]
-fn external_a_gateway_and_its_probes_move_between_bridges() {
+fn external_a_gateway_and_its_probes_follow_their_vlan_to_other_bridges() {
     end_to_end!(|| {
-        let lab = joined(0)?;
+        let lab = isolated(0)?;
+        let on_all = |line: &str| {
+            lab.hosts()
+                .filter(|host| host.name() != FAR)
+                .try_for_each(|host| host.vsctl().run(line).map(drop))
+        };
+        on_all("add-port xenbr2 lan tag=120 -- set interface lan type=internal")?;
+        lab.ctl("network update blue --gateway p1:lan --yes --wait verified")?;
         for bridge in ["o1", "o2", "xenbr2"] {
-            for host in lab.hosts().filter(|host| host.name() != FAR) {
-                // The old bridge keeps a NIC, and so its ports, until the gateway is changed.
-                let script = format!(
-                    "ip link add name to-{bridge} up type veth peer name end-{bridge}; ip link set end-{bridge} up
-                    ovs-vsctl add-port $(ovs-vsctl port-to-br eth2) to-{bridge} -- del-port eth2
-                    ovs-vsctl --may-exist add-br {bridge} -- set bridge {bridge} datapath_type=netdev
-                    ovs-vsctl add-port {bridge} eth2"
-                );
-                stage::shell(host, &script).run("moving the NIC")?;
-            }
-            lab.ctl(&format!("network update blue --gateway p1:{bridge},vlan=120 --yes --wait verified"))?;
+            on_all(&format!("--may-exist add-br {bridge} -- set bridge {bridge} datapath_type=netdev"))?;
+            on_all(&format!(
+                "del-port eth2 -- del-port lan -- add-port {bridge} eth2 \
+                 -- add-port {bridge} lan tag=120 -- set interface lan type=internal"
+            ))?;
             lab.wait_for_ping(OFFICE, &vm_on(FAR), PATIENCE)?;
+            wait_for_output(&lab, "verify", 0, "")?;
         }
         Ok(())
     });

@@ -182,6 +182,11 @@ fn idle_vms_are_reached_after_overlapping_changes() {
     }
 }
 
+#[test]
+fn a_changed_vlan_is_closed_while_no_host_can_be_a_center() {
+    assert_kept(&run(1798736896969820, &Options::default()));
+}
+
 /// A network leaves the trunk that it began, and is deleted and restored. A frozen host keeps that trunk.
 #[test]
 fn a_restored_network_does_not_get_the_vni_of_its_former_trunk() {

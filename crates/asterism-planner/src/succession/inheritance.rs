@@ -4,20 +4,22 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use asterism_model::{
-    Cause, Choice, HostId, NetworkId, NetworkState, PoolId, Resilience, Star, Timestamp, Topology, Wiring,
+    Cause, Choice, Host, HostId, NetworkId, NetworkState, PoolId, Resilience, Star, Timestamp, Topology,
+    Wiring,
     target::{tunnel_peer, uplink_name},
 };
 
 use super::Succession;
 use crate::{Picture, SessionEvidence, Tick};
 
-/// Whether a host has tunnels of a network whose centers are yet to be found.
+/// Whether a host has tunnels of a network whose centers are yet to be found. There are none to find if all
+/// its hosts are drained or leaving.
 pub fn awaits_inheritance(state: &NetworkState, picture: &Picture) -> bool {
-    let mut starless = state
-        .tunnel_owners()
-        .map(|owner| &owner.id)
-        .filter(|id| state.topologies().get(id).is_none_or(lacks_stars));
-    starless.any(|network| picture.tunnels().of(*network).next().is_some())
+    let mut starless =
+        state.tunnel_owners().filter(|owner| state.topologies().get(&owner.id).is_none_or(lacks_stars));
+    starless.any(|owner| {
+        picture.tunnels().of(owner.id).next().is_some() && state.participants_of(owner).any(Host::is_eligible)
+    })
 }
 
 fn lacks_stars(topology: &Topology) -> bool {

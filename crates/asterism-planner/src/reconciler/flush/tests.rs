@@ -148,8 +148,10 @@ fn the_whole_network_is_flushed_only_if_a_vm_leaves_while_its_bond_switches() {
     // Only that flush includes the root's port to a further leaf.
     let is_all_flushed = |leaves: bool, switches: bool| {
         let hosts = String::from_iter((1..=4).map(|host| format!("host p/h{host} 10.0.0.{host}\n")));
-        let mut world = World::of(&format!("pool p\n{hosts}network n p resilience=dual"));
+        let mut world = World::of(&format!("pool p\n{hosts}"));
         world.elect();
+        world.settle();
+        world.operate("network n p resilience=dual");
         world.settle();
         set_vms(&mut world, 2);
         run(&mut world, 2000);

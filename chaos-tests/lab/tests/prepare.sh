@@ -89,6 +89,8 @@ server() {
     ovsdb-tool create conf.db
     ovsdb-server conf.db --remote=punix:db.sock --pidfile -vconsole:off "$@" &
     pid=$!
+    # The test waits until nothing has its output open.
+    trap 'kill $pid' EXIT
     until [ -S db.sock ]; do sleep 0.02; done
     vsctl --retry init
 }

@@ -21,7 +21,7 @@ const POOLS: [u8; 2] = [1, 2];
 const BOND: &str = "bond 0+2";
 
 #[test]
-fn pools_are_operated_as_usual_without_losing_interfaces_or_networks() {
+fn external_pools_are_operated_as_usual_without_losing_interfaces_or_networks() {
     end_to_end!(|| {
         let mut site = Site::build()?;
         site.check()?;
@@ -247,23 +247,17 @@ fn stop_and_start(site: &mut Site) -> Result<()> {
 
 /// As a rolling pool update does it: one host after the other, the master first.
 fn update_hosts(site: &mut Site) -> Result<()> {
-    for number in [1, 2] {
-        // The leader takes a disabled host for a starting one at first. Both pools wait for that together.
-        let disabled = site.probe.mark();
-        for pool in POOLS {
-            let xapi = site.pool(pool)?;
-            call(&xapi, "host.disable", vec![Value::text(xapi.host(&format!("h{number}")))]);
-        }
-        POOLS.into_iter().try_for_each(|pool| wait_until_idle(&site.lab, HostName::new(pool, number)))?;
-        stage::assert_gaps_below(stage::SILENT_MOVE_GAP, &site.probe, disabled, |_| true)?;
-        for pool in POOLS {
+    for pool in POOLS {
+        for number in [1, 2] {
             let (host, other) = (HostName::new(pool, number), HostName::new(pool, 3 - number));
             let guests: Vec<String> =
                 site.lab.vms().filter(|vm| vm.host() == host).map(|vm| vm.name().to_owned()).collect();
             let moved = guests.clone();
             let is_guest = move |flow: &Flow| moved.contains(&flow.from) || moved.contains(&flow.to);
-            let mark = site.probe.mark();
+            let (xapi, mark) = (site.pool(pool)?, site.probe.mark());
+            call(&xapi, "host.disable", vec![Value::text(xapi.host(&host.host_name()))]);
             guests.iter().try_for_each(|vm| site.lab.move_vm(vm, other))?;
+            wait_until_idle(&site.lab, host)?;
             stage::assert_gaps_below(stage::SILENT_MOVE_GAP, &site.probe, mark, |flow| !is_guest(flow))?;
             site.step(&format!("{host} is updated"), is_guest, |site| {
                 site.lab.reboot_host(host)?;

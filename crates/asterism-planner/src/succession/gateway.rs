@@ -32,7 +32,7 @@ impl Succession<'_> {
         self.election.gateway.map(|(pool, _)| pool).or(self.network.preferred_pool)
     }
 
-    /// Why `host` lacks the VLAN, unless `other` lacks it too. Probes count only between hosts that have them.
+    /// Why `host` lacks the VLAN, unless `other` lacks it too. Probes count only if both have them.
     pub(super) fn vlan_deficit(&self, host: HostId, other: HostId) -> Option<Obstacle> {
         self.election.gateway?;
         let obstacle = |host| self.election.vlan_obstacle(self.host(host)?);

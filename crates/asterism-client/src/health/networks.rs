@@ -180,7 +180,7 @@ pub(crate) fn remedy(problem: &v1::Problem) -> String {
 pub fn first_contact(host: &str) -> String {
     format!(
         "was it prepared? Run the script of `asterctl host prepare {host}` on it; a prepared host needs `--ovsdb \
-         ssl:ADDRESS`, not `tcp:`"
+         ssl:ADDRESS`, not `tcp:`; OPERATIONS: A host does not answer"
     )
 }
 

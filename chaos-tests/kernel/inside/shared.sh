@@ -25,9 +25,12 @@ main() {
 
     local name root
     assert_apart none
-    for name in "${hosts[@]}"; do at "$name" ovs-vsctl set Open_vSwitch . other_config:vlan-limit=2; done
+    report "no tag of a guest leads into the other network"
+    for name in "${hosts[@]}"; do
+        at "$name" "ovs-vsctl set Open_vSwitch . other_config:vlan-limit=2 && ovs-appctl revalidator/purge"
+    done
     assert_apart none 81000002
-    report "no tag of a guest leads into the other network, and a single tag passes with vlan-limit=2"
+    report "the same with vlan-limit=2, and a single tag passes"
 
     convert blue 102 --tunnels own --yes
     convert blue 102 --tunnels shared --yes

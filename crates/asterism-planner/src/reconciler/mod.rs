@@ -223,7 +223,7 @@ impl Reconciler {
         pools.match_state(context, outbox, now);
         pools.follow_trust(context, outbox, &before, now);
         let Some(affected) = affected else { return };
-        self.flushes.follow_state(&before, &context.state);
+        self.flushes.follow_state(&context.state);
         self.overload.follow_state(&before, &context.state, now);
         outbox.proposals.drop_reports(&context.state);
         bonds.steering.reconsider_moves(now);

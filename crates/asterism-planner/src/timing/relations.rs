@@ -40,7 +40,7 @@ const _: () = {
 
     within(&[PACKETS_COUNTED], RELEARNING, "switches would learn flushed addresses again");
     within(&[RELEARNING, REVALIDATION], settle, "a move would continue while switches have old paths");
-    within(&[settle], SECOND_FLUSH, "an undisturbed conversion would be flushed once more");
+    within(&[REVALIDATION], SECOND_FLUSH, "slow switches would learn old paths after both flushes");
     within(&[SECOND_FLUSH, RELEARNING], BEACONS_LATEST, "beacons would precede the second announcement");
     within(&[BFD_POLL], BEACON, "a beacon would stop before it has sent its frame");
 

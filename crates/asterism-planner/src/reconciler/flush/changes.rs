@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use asterism_model::{
-    Beacon, HostDiff, HostId, NetworkId, PortChange, RowUuid,
+    Beacon, HostDiff, NetworkId, ObservedPort, PortChange, RowUuid,
     gateway::{announcer_name, vlan_port_name},
     trunk::{Side, is_trunk},
 };
 
 use super::jobs::{Job, addresses, exit};
-use crate::{Picture, diff::Difference, evidence::View, reconciler::hosts::Lanes};
+use crate::{diff::Difference, evidence::View, reconciler::hosts::Lanes};
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Progress {
@@ -24,18 +24,10 @@ pub fn add(lanes: &Lanes, view: View<'_>, job: &Job, found: &mut Difference) -> 
     let network = view.network;
     let has_beacon = || view.uplink().is_some_and(|(_, port)| port.has_beacon);
     let changes = match job {
-        Job::Flush(peer) => return add_flush(view, *peer, found),
-        Job::FlushMembers => {
-            let with_vms = view.picture.bridges.values().filter(|bridge| !bridge.guests.is_empty());
-            let links = &view.picture.trunk_links;
-            let is_member = |id: &NetworkId| links.get(id).is_some_and(|link| link.trunk == Some(network));
-            return flush_ends(
-                view,
-                with_vms.filter_map(|it| it.network).filter(is_member),
-                Side::Member,
-                found,
-            );
-        }
+        Job::Flush(peer) => return flush_ports(view, view.port_to(*peer), found),
+        Job::FlushTunnels => return flush_ports(view, view.picture.ports_of(network), found),
+        Job::FlushMemberEnds => return flush_ends(view, members_with_vms(view), Side::Member, found),
+        Job::FlushTrunkEnds => return flush_ends(view, members_with_vms(view), Side::Trunk, found),
         Job::FlushLink => return flush_ends(view, [network], Side::Trunk, found),
         // The other jobs change the uplink, so each needs a transaction of its own.
         _ if found.scope.contains(network) => return Progress::Later,
@@ -63,22 +55,38 @@ pub fn add(lanes: &Lanes, view: View<'_>, job: &Job, found: &mut Difference) -> 
 }
 
 /// A port that is removed or changes its direction loses its addresses anyway.
-fn add_flush(view: View<'_>, peer: HostId, found: &mut Difference) -> Progress {
-    let Some((uuid, port)) = view.port_to(peer) else { return Progress::Needless };
+fn flush_ports<'a>(
+    view: View<'_>,
+    ports: impl IntoIterator<Item = (RowUuid, &'a ObservedPort)>,
+    found: &mut Difference,
+) -> Progress {
     let HostDiff { remove_bridges, remove_ports, change_ports, .. } = &mut found.diff;
-    let mut bridges = remove_bridges.iter().filter_map(|removal| view.picture.bridges.get(&removal.bridge));
-    if bridges.any(|bridge| bridge.ports.contains_key(&uuid))
-        || remove_ports.iter().any(|removal| removal.port == uuid)
-    {
-        return Progress::Sent;
+    let mut progress = Progress::Needless;
+    for (uuid, port) in ports {
+        progress = Progress::Sent;
+        let mut bridges =
+            remove_bridges.iter().filter_map(|removal| view.picture.bridges.get(&removal.bridge));
+        if bridges.any(|bridge| bridge.ports.contains_key(&uuid))
+            || remove_ports.iter().any(|removal| removal.port == uuid)
+        {
+            continue;
+        }
+        match change_ports.iter_mut().find(|change| change.port == uuid) {
+            Some(change) => change.forgets = change.is_protected.is_none(),
+            None => change_ports
+                .push(PortChange { forgets: true, ..PortChange::none(uuid, &port.name, view.network) }),
+        }
+        found.scope.add(view.network);
     }
-    match change_ports.iter_mut().find(|change| change.port == uuid) {
-        Some(change) => change.forgets = change.is_protected.is_none(),
-        None => change_ports
-            .push(PortChange { forgets: true, ..PortChange::none(uuid, &port.name, view.network) }),
-    }
-    found.scope.add(view.network);
-    Progress::Sent
+    progress
+}
+
+/// The networks with VMs whose link leads to these tunnels.
+fn members_with_vms(View { picture, network }: View<'_>) -> impl Iterator<Item = NetworkId> {
+    let has_links = is_trunk(network) || picture.trunk_links.contains_key(&network);
+    let bridges = has_links.then(|| picture.bridges.values()).into_iter().flatten();
+    let with_vms = bridges.filter(|bridge| !bridge.guests.is_empty()).filter_map(|bridge| bridge.network);
+    with_vms.filter(move |id| picture.trunk_links.get(id).is_some_and(|link| link.trunk == Some(network)))
 }
 
 fn flush_ends(
@@ -105,24 +113,6 @@ fn flush_ends(
     found.diff.flush_link_ends.extend(ends);
     found.scope.add(view.network);
     Progress::Sent
-}
-
-/// The trunks in which these changes flush, reverse or remove a port.
-pub fn rewired_trunks(picture: &Picture, Difference { diff, .. }: &Difference) -> BTreeSet<NetworkId> {
-    let flushes = |it: &&PortChange| {
-        it.forgets || it.is_protected.or(it.is_blocked).is_some() || !it.remove_interfaces.is_empty()
-    };
-    let removed = diff
-        .remove_ports
-        .iter()
-        .filter_map(|it| picture.bridges.get(&it.bridge)?.ports.get(&it.port)?.network);
-    diff.change_ports
-        .iter()
-        .filter(flushes)
-        .map(|change| change.network)
-        .chain(removed)
-        .filter(|id| is_trunk(*id))
-        .collect()
 }
 
 /// Flush and announcement share a transaction. Between two, the switch could learn an outdated address again.

@@ -1,16 +1,14 @@
 //! Which hosts must do what for a cause.
 
-use asterism_model::{BfdState, HostId, NetworkId, NetworkState, trunk::is_trunk};
+use asterism_model::{BfdState, HostId, NetworkId, NetworkState};
 
 use super::{
-    paths::Paths,
-    triggers::{Cause, Due, Trigger},
+    new_paths::has_gateway,
+    triggers::{Cause, Trigger},
 };
 use crate::{
-    Tick,
     evidence::{TunnelEvidence, View},
     reconciler::hosts::Lanes,
-    timing,
 };
 
 /// A leaf, the standby and the star-center of its pool, and those of the pool-center.
@@ -31,9 +29,11 @@ pub enum Job {
     },
     /// Flushes the port with the tunnel to this peer.
     Flush(HostId),
-    /// Follows each flush in a trunk. A member's bridge may have learned its own VMs on its link, from the
-    /// frames that misled the trunk. Only members with VMs are flushed.
-    FlushMembers,
+    FlushTunnels,
+    /// Flushes the members' ends of all links with VMs. A bridge may have learned its own VMs there.
+    FlushMemberEnds,
+    /// Flushes the other ends, which may have VMs that left while no leader saw the host.
+    FlushTrunkEnds,
     /// Flushes the trunk's end of this member's link.
     FlushLink,
 }
@@ -44,81 +44,30 @@ impl Job {
     }
 }
 
-type Assigned = Vec<(HostId, Job)>;
-
-/// The jobs of a trigger. `None`: it is not due yet.
-pub fn of(
-    state: &NetworkState,
-    lanes: &Lanes,
-    paths: &Paths,
-    Trigger { network, cause }: Trigger,
-    due: Due,
-    now: Tick,
-) -> Option<Assigned> {
-    let time = match due {
-        Due::At(at) if at <= now => at,
-        Due::WhenReported { down_since } => down_since,
-        Due::At(_) | Due::Done => return None,
-    };
-    // A bond without a working member keeps its addresses, also after its last active one is removed.
-    let other_member = |host, peer| {
-        paths.uplink(network, host).filter(|last| last.peer == Some(peer))?;
-        let view = lanes.view(network, host).filter(|view| view.link(peer).is_none())?;
-        view.members(view.uplink()?.1).next()
-    };
-    let flush = |(host, peer)| (host, Job::Flush(other_member(host, peer).unwrap_or(peer)));
-    let down_since =
-        |host, peer| Some(lanes.view(network, host)?.evidence(peer).filter(|it| it.is_down())?.since);
-    let both_paths =
-        |host, left| paths.outdated_ports(network, host, left, down_since).into_iter().map(flush);
-    let all_ports = |host| {
-        let peers =
-            lanes.picture(host).into_iter().flat_map(move |picture| View { picture, network }.peers());
-        peers.map(move |peer| (host, Job::Flush(peer)))
-    };
-    let whole_network = || Vec::from_iter(lanes.hosts().into_iter().flat_map(all_ports));
-    Some(match cause {
-        // The network has become a mesh meanwhile.
-        Cause::UplinkChanged { host, .. } if paths.uplink(network, host).is_none() => whole_network(),
-        Cause::UplinkChanged { host, left } => {
-            // The members keep what they have learned, also if the host's port is gone.
-            both_paths(host, left).chain(is_trunk(network).then_some((host, Job::FlushMembers))).collect()
-        }
-        Cause::TunnelReturned { above, below } => {
-            let peers = outdated_peers(lanes, paths, network, above, below, time)?;
-            let mut jobs = Vec::from_iter(peers.into_iter().map(|peer| (above, Job::Flush(peer))));
-            if !jobs.is_empty()
-                && let Some(left) = paths.uplink(network, below)?.before
-            {
-                jobs.extend(both_paths(below, left));
+/// The jobs of a trigger. A host that does not answer does its jobs when it returns.
+pub fn of(state: &NetworkState, lanes: &Lanes, Trigger { network, cause }: Trigger) -> Vec<(HostId, Job)> {
+    let owner = state.network_or_trunk(network);
+    let hosts = owner.into_iter().flat_map(|owner| state.participants_of(owner)).map(|host| host.id);
+    match cause {
+        Cause::NewPath(_) => {
+            let mut jobs = Vec::new();
+            for host in hosts {
+                jobs.extend([(host, Job::FlushTunnels), (host, Job::FlushMemberEnds)]);
+                // An announcement needs the addresses at the trunk's end.
+                if !has_gateway(state, network) {
+                    jobs.push((host, Job::FlushTrunkEnds));
+                } else if !may_be_frozen(lanes, network, host) {
+                    jobs.push((host, Job::Announce));
+                }
             }
             jobs
         }
-        Cause::Miswired { host, peer } => {
-            paths.ports_around(network, host, peer).into_iter().map(flush).collect()
-        }
         Cause::VmLeft(host) | Cause::VmLeftAgain(host) => {
-            // A host that does not answer gets its job when it returns.
-            let hosts =
-                state.network_or_trunk(network).into_iter().flat_map(|mesh| state.participants_of(mesh));
-            hosts.filter(|peer| peer.id != host).map(|peer| (peer.id, Job::Flush(host))).collect()
+            let peers = hosts.filter(|peer| *peer != host);
+            peers.flat_map(|peer| [(peer, Job::Flush(host)), (peer, Job::FlushMemberEnds)]).collect()
         }
-        Cause::Rejoined | Cause::Overlap => whole_network(),
         Cause::VmUnplugged(host) => vec![(host, Job::FlushLink)],
-        Cause::Rewired => Vec::new(),
-        Cause::TemporaryVni(host, _) => all_ports(host).collect(),
         Cause::Unreported { host, peer } => vec![(host, Job::Flush(peer))],
-        // The gateway has just been removed. Nothing is announced, but the hosts still need their flush.
-        Cause::NewPath if state.networks().get(&network).is_some_and(|it| it.gateway.is_none()) => {
-            whole_network()
-        }
-        Cause::NewPath | Cause::NewPathAgain => {
-            let hosts = behind_gateway(state, network).into_iter();
-            hosts
-                .filter(|host| !may_be_frozen(lanes, network, *host))
-                .map(|host| (host, Job::Announce))
-                .collect()
-        }
         Cause::IdleVms => {
             let hosts = behind_gateway(state, network).into_iter();
             let exits = hosts.filter_map(|host| Some((host, exit(lanes, network, host)?)));
@@ -128,39 +77,7 @@ pub fn of(
             exits.flat_map(beacons).collect()
         }
         Cause::BeaconRuns(host) => vec![(host, Job::StopBeacon)],
-    })
-}
-
-/// The peers behind whose tunnels the upper of two hosts may still expect the VMs of the lower one. Their
-/// tunnel was down `since` then. `None` until it is up again and the lower host shows which uplink it uses.
-fn outdated_peers(
-    lanes: &Lanes,
-    paths: &Paths,
-    network: NetworkId,
-    above: HostId,
-    below: HostId,
-    since: Tick,
-) -> Option<Vec<HostId>> {
-    let upper = lanes.view(network, above)?;
-    if upper.link(below).is_none() {
-        return Some(Vec::new());
     }
-    let lower = lanes.view(network, below).filter(|_| upper.lives(below))?;
-    // The only path, or a path down from the host that is called the lower one here.
-    let Some((_, bond)) = lower.port_to(above).filter(|(_, port)| port.interfaces.len() > 1) else {
-        return Some(Vec::new());
-    };
-    let active = paths.uplink(network, below)?;
-    if !lower.lives(above) || !lower.lives(active.peer?) {
-        return None;
-    }
-    Some(if active.since + timing::BFD_SKEW < since {
-        Vec::new()
-    } else if active.peer != Some(above) {
-        vec![below]
-    } else {
-        lower.members(bond).filter(|peer| upper.link(*peer).is_some()).collect()
-    })
 }
 
 /// The hosts of a network with a gateway. Those of its pool come first, since a former root is among them.

@@ -3,7 +3,8 @@
 //! A switch sends to a VM through the port on which it last saw the VM. When the path changes and the switch
 //! misses that, it sends into the old path until the VM sends something. A VM that only answers never does.
 //!
-//! [`Cause`] lists all cases. A flush takes three steps, each a pure function:
+//! One rule covers all changes of paths: when any host shows a [new one](new_paths), the whole network is
+//! flushed. The other [causes](Cause) concern single VMs or ports. A flush takes three steps:
 //!
 //! 1. [`triggers`]: a picture shows a cause. It waits here for its time.
 //! 2. [`jobs`]: the cause becomes a [`Job`] for each host concerned. It waits here for a transaction.
@@ -13,23 +14,22 @@
 //! another direction, key or patch.
 
 mod changes;
-mod departures;
 mod jobs;
-mod partitions;
-mod paths;
+mod new_paths;
 mod triggers;
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use asterism_model::{HostId, NetworkId, NetworkState, trunk::is_trunk};
+use asterism_model::{HostId, NetworkId, NetworkState};
 
 use self::{
     changes::Progress,
-    departures::Departures,
     jobs::Job,
-    partitions::Partitions,
-    paths::Paths,
-    triggers::{Cause, Due, Trigger},
+    new_paths::has_gateway,
+    triggers::{Cause, Due, Round, Trigger},
 };
 use super::{
     base::{Context, Wait},
@@ -39,9 +39,8 @@ use crate::{Picture, Tick, diff::Difference, evidence::View, scope::Scope, timin
 
 #[derive(Default)]
 pub struct Flushes {
-    paths: Paths,
-    partitions: Partitions,
-    departures: Departures,
+    /// The new paths that a host has shown while its switch lagged. They count again when it has applied them.
+    unapplied: BTreeMap<HostId, BTreeSet<NetworkId>>,
     triggers: BTreeMap<Trigger, Due>,
     jobs: BTreeMap<HostId, BTreeMap<NetworkId, Jobs>>,
     /// How many jobs were queued.
@@ -60,15 +59,17 @@ struct Queued {
 
 impl Flushes {
     pub fn observe(&mut self, state: &NetworkState, lanes: &mut Lanes, seen @ Seen { host, .. }: Seen<'_>) {
-        let left = self.paths.observe(state, seen);
-        let soon = Due::At(seen.now + timing::RELEARNING);
-        for network in self.partitions.observe(seen, left.iter().map(|(network, _)| *network)) {
-            self.schedule(Trigger { network, cause: Cause::Rejoined }, soon);
+        let mut new_paths = new_paths::find(state, seen);
+        if seen.picture.lags {
+            self.unapplied.entry(host).or_default().extend(new_paths.keys());
+        } else {
+            let applied = self.unapplied.remove(&host).into_iter().flatten();
+            new_paths.extend(applied.map(|network| (network, timing::RELEARNING)));
         }
-        for network in self.departures.observe(state, &self.paths, seen) {
-            self.schedule(Trigger { network, cause: Cause::Overlap }, soon);
+        for (network, delay) in new_paths {
+            self.schedule_rounds(network, delay, seen.now);
         }
-        for (trigger, due) in triggers::events(state, lanes, seen, left) {
+        for (trigger, due) in triggers::events(state, seen) {
             self.schedule(trigger, due);
         }
         if seen.picture.lags {
@@ -88,19 +89,29 @@ impl Flushes {
         lanes.invalidate(Stale::Networks(host, Scope::Networks(networks.collect())));
     }
 
+    fn schedule_rounds(&mut self, network: NetworkId, delay: Duration, now: Tick) {
+        let trigger = |round| Trigger { network, cause: Cause::NewPath(round) };
+        let (first, due) = (trigger(Round::AfterFirstChange), Due::At(now + delay));
+        // Switches could still learn the old path after the flush that is already scheduled.
+        let relearned = Due::At(now + timing::RELEARNING);
+        if self.triggers.get(&first).is_some_and(|scheduled| *scheduled < relearned) {
+            self.schedule(trigger(Round::AfterLastChange), relearned);
+        }
+        self.schedule(first, due);
+    }
+
     fn schedule(&mut self, trigger: Trigger, due: Due) {
         let known = self.triggers.entry(trigger).or_insert(due);
         *known = if trigger.cause.restarts() { due } else { due.min(*known) };
     }
 
     /// Forgets the hosts and networks that no longer exist.
-    pub fn follow_state(&mut self, before: &NetworkState, state: &NetworkState) {
-        self.paths.follow_state(before, state);
-        self.partitions.follow_state(state);
+    pub fn follow_state(&mut self, state: &NetworkState) {
         let (hosts, exists) = (state.hosts(), |id: &NetworkId| state.network_or_trunk(*id).is_some());
         self.triggers.retain(|Trigger { network, cause }, _| {
             exists(network) && cause.host().is_none_or(|host| hosts.contains_key(&host))
         });
+        self.unapplied.retain(|host, _| hosts.contains_key(host));
         self.jobs.retain(|host, jobs| {
             jobs.retain(|network, _| exists(network));
             hosts.contains_key(host)
@@ -109,22 +120,12 @@ impl Flushes {
 
     /// Makes jobs of the triggers that are due.
     pub fn step(&mut self, context: &Context, lanes: &mut Lanes, now: Tick) {
-        let mut decided = Vec::new();
-        self.triggers.retain(|&trigger, due| {
-            let Some(jobs) = jobs::of(&context.state, lanes, &self.paths, trigger, *due, now) else {
-                return true;
-            };
-            decided.push((trigger, jobs));
-            false
-        });
-        for (Trigger { network, cause }, jobs) in decided {
-            for (cause, due) in cause.next(now) {
+        let due = Vec::from_iter(self.triggers.extract_if(.., |_, due| *due <= Due::At(now)));
+        for (trigger @ Trigger { network, cause }, _) in due {
+            for (cause, due) in cause.next(has_gateway(&context.state, network), now) {
                 self.schedule(Trigger { network, cause }, due);
             }
-            for (host, job) in jobs.into_iter().filter(|(host, _)| context.state.hosts().contains_key(host)) {
-                if is_trunk(network) {
-                    self.queue(host, network, Job::FlushMembers, cause);
-                }
+            for (host, job) in jobs::of(&context.state, lanes, trigger) {
                 self.queue(host, network, job, cause);
                 lanes.invalidate(Stale::Networks(host, Scope::of(network)));
             }
@@ -147,9 +148,6 @@ impl Flushes {
         found: &mut Difference,
         now: Tick,
     ) {
-        for trunk in changes::rewired_trunks(picture, found) {
-            self.queue(found.diff.host, trunk, Job::FlushMembers, Cause::Rewired);
-        }
         let Some(networks) = self.jobs.get_mut(&found.diff.host) else { return };
         networks.retain(|&network, jobs| {
             // What is left of the last transaction may not have been applied.
@@ -157,7 +155,8 @@ impl Flushes {
             // A flush toggles a value. Two flushes cancel each other if the switch reads them together.
             if scope.contains(network) && !picture.lags {
                 // A beacon would delay the announcement that is about to follow.
-                let next = self.triggers.get(&Trigger { network, cause: Cause::NewPath });
+                let next =
+                    self.triggers.get(&Trigger { network, cause: Cause::NewPath(Round::AfterFirstChange) });
                 let holds_beacons = next.is_some_and(|due| *due <= Due::At(now + timing::RELEARNING));
                 send_jobs(lanes, View { picture, network }, jobs, holds_beacons, found);
             }
@@ -176,12 +175,8 @@ impl Flushes {
     /// The triggers that are not due yet.
     pub fn waiting_triggers(&self) -> impl Iterator<Item = Wait> {
         self.triggers.iter().filter_map(|(trigger, due)| {
-            let until = match *due {
-                Due::At(at) => Some(at),
-                Due::WhenReported { .. } => None,
-                Due::Done => return None,
-            };
-            Some(trigger.cause.wait(until).at(trigger.cause.host()).within(trigger.network))
+            let Due::At(until) = *due else { return None };
+            Some(trigger.cause.wait(Some(until)).at(trigger.cause.host()).within(trigger.network))
         })
     }
 

@@ -143,23 +143,72 @@ fn a_standby_reports_what_it_waits_for_and_leaves_its_patch() {
     assert_eq!(world.leader().reconciler.waits(), []);
 }
 
+/// Stars with a second leaf, to which no change of the first one's path leads.
+fn world_with_two_leaves() -> World {
+    let hosts = String::from_iter((1..=4).map(|host| format!("host p/h{host} 10.0.0.{host}\n")));
+    let mut world = World::of(&format!("pool p\n{hosts}"));
+    world.elect();
+    world.settle();
+    world.operate("network n p resilience=dual");
+    world.settle();
+    set_vms(&mut world, 2);
+    run(&mut world, 2000);
+    world
+}
+
+const OTHER_LEAF: HostId = HostId(4);
+
+/// Lets time pass, and counts the flushes of the root's port to the other leaf.
+fn flushes(world: &mut World, milliseconds: u32) -> usize {
+    run(world, milliseconds).iter().filter(|change| change.forgets && change.name == "at1-4").count()
+}
+
 #[test]
-fn the_whole_network_is_flushed_only_if_a_vm_leaves_while_its_bond_switches() {
-    // Only that flush includes the root's port to a further leaf.
-    let is_all_flushed = |leaves: bool, switches: bool| {
-        let hosts = String::from_iter((1..=4).map(|host| format!("host p/h{host} 10.0.0.{host}\n")));
-        let mut world = World::of(&format!("pool p\n{hosts}"));
-        world.elect();
-        world.settle();
-        world.operate("network n p resilience=dual");
-        world.settle();
-        set_vms(&mut world, 2);
-        run(&mut world, 2000);
-        set_vms(&mut world, 2 - usize::from(leaves));
-        world.set_link_cut(LEAF, ROOT, switches);
-        world.follow_bonds();
-        run(&mut world, 300).iter().any(|change| change.forgets && change.name == "at1-4")
-    };
-    assert!(is_all_flushed(true, true));
-    assert!(!is_all_flushed(true, false) && !is_all_flushed(false, true));
+fn a_bond_that_switches_flushes_the_whole_network_twice() {
+    let mut world = world_with_two_leaves();
+    world.set_link_cut(LEAF, ROOT, true);
+    world.follow_bonds();
+    assert_eq!(
+        [140, 40, 900, 100, 5000].map(|milliseconds| flushes(&mut world, milliseconds)),
+        [0, 1, 0, 1, 0]
+    );
+}
+
+#[test]
+fn a_second_change_gets_its_own_flush_and_does_not_postpone_the_first() {
+    let mut world = world_with_two_leaves();
+    let counts = [LEAF, OTHER_LEAF].map(|leaf| {
+        world.set_link_cut(leaf, STANDBY, true);
+        flushes(&mut world, 100)
+    });
+    assert_eq!((counts, flushes(&mut world, 100)), ([0, 1], 1));
+}
+
+#[test]
+fn a_new_leader_a_stopped_vm_and_a_lost_leaf_cause_no_flush() {
+    let mut world = world_with_two_leaves();
+    world.elect();
+    assert_eq!(flushes(&mut world, 2000), 0);
+    set_vms(&mut world, 1);
+    assert_eq!(flushes(&mut world, 2000), 0);
+    world.set_reachable(LEAF, false);
+    world.set_link_cut(LEAF, ROOT, true);
+    world.set_link_cut(LEAF, STANDBY, true);
+    assert_eq!(flushes(&mut world, 2000), 0);
+}
+
+/// Its bond announces the VMs that it once had.
+#[test]
+fn a_host_whose_tunnel_returns_before_its_session_causes_a_flush_and_gets_its_own_later() {
+    let mut world = world_with_two_leaves();
+    world.set_reachable(LEAF, false);
+    world.set_link_cut(LEAF, STANDBY, true);
+    run(&mut world, 2000);
+    let own_flushes = |world: &World| world.hosts[&LEAF].forgotten.values().sum::<usize>();
+    let before = own_flushes(&world);
+    world.set_link_cut(LEAF, STANDBY, false);
+    assert_eq!(flushes(&mut world, 2000), 2);
+    world.set_reachable(LEAF, true);
+    world.settle();
+    assert!(own_flushes(&world) > before);
 }

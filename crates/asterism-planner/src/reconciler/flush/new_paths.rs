@@ -1,0 +1,125 @@
+//! Finds the networks in which a host may forward frames on a new path.
+//!
+//! It does not matter which path that is, or why it changed. The loss of a plain tunnel does not count: a
+//! network has no loop, so frames have no other way until some host shows one.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use asterism_model::{BfdState, HostId, NetworkId, NetworkState};
+
+use crate::{
+    Picture, Tick,
+    evidence::{Member, View},
+    picture::unshared_bridges,
+    reconciler::hosts::Seen,
+    timing,
+};
+
+/// A tunnel may fail this often before its changes are flushed with a growing delay.
+const UNDAMPED_FAILURES: u8 = 2;
+/// How often that delay doubles: to 19 s.
+const MOST_DOUBLINGS: u8 = 7;
+
+/// The owners of tunnels with a new path, each with the delay of its flush.
+pub fn find(state: &NetworkState, seen: Seen<'_>) -> BTreeMap<NetworkId, Duration> {
+    let gateways = with_gateway(state, seen.picture);
+    let Some(before) = seen.before else {
+        // An earlier leader may not have finished its announcements.
+        return gateways.map(|network| (network, timing::RELEARNING)).collect();
+    };
+    let ports = unshared_bridges(seen.picture, before).flat_map(|(bridge, _)| bridge.ports.values());
+    let mut changed = BTreeSet::from_iter(ports.filter_map(|port| port.network).chain(gateways));
+    changed.extend(seen.changed.iter().map(|[tunnel, _]| tunnel.network));
+    let rewired = changed.into_iter().filter_map(|network| {
+        let [before, after] = [before, seen.picture].map(|picture| View { picture, network });
+        Some((network, delay_of_flush(before, after)?))
+    });
+    let joined = joined_trunks(before, seen.picture).map(|trunk| (trunk, timing::RELEARNING));
+    rewired.chain(joined).filter(|(network, _)| state.topologies().contains_key(network)).collect()
+}
+
+/// The networks of this host that have a gateway.
+pub fn with_gateway(state: &NetworkState, picture: &Picture) -> impl Iterator<Item = NetworkId> {
+    let has_gateway = |id: &NetworkId| has_gateway(state, *id);
+    let bridges = state.topologies().keys().any(has_gateway).then(|| picture.bridges.values());
+    bridges.into_iter().flatten().filter_map(|bridge| bridge.network).filter(has_gateway)
+}
+
+pub fn has_gateway(state: &NetworkState, network: NetworkId) -> bool {
+    state.networks().get(&network).is_some_and(|known| known.gateway.is_some())
+}
+
+/// What decides whether frames pass a tunnel, and where they go from there.
+#[derive(PartialEq, Eq)]
+struct Forwarding {
+    state: BfdState,
+    /// It stands for the addresses and keys.
+    configured: Tick,
+    is_protected: Option<bool>,
+    is_blocked: bool,
+    is_bonded: bool,
+}
+
+/// `None` if the host has no new path.
+fn delay_of_flush(before: View<'_>, after: View<'_>) -> Option<Duration> {
+    let has_switched = bond_member(after).is_some_and(|member| bond_member(before) != Some(member));
+    if has_switched || has_new_way_to_vlan(before, after) {
+        return Some(timing::RELEARNING);
+    }
+    let [old, new] = [before, after].map(live_tunnels);
+    let gained = new.iter().filter(|(peer, tunnel)| old.get(peer) != Some(tunnel));
+    // A bond that loses a member announces all addresses that its switch knows, also outdated ones.
+    let lost = old.iter().filter(|(peer, tunnel)| tunnel.is_bonded && !new.contains_key(peer));
+    let failures = gained.chain(lost).map(|(peer, _)| {
+        let flaps = after.evidence(*peer).filter(|tunnel| tunnel.lives() != before.lives(*peer));
+        flaps.map_or(0, |tunnel| tunnel.failures)
+    });
+    let doublings = failures.min()?.saturating_sub(UNDAMPED_FAILURES).min(MOST_DOUBLINGS);
+    Some(timing::doubled(timing::RELEARNING, doublings.into()))
+}
+
+fn live_tunnels(view: View<'_>) -> BTreeMap<HostId, Forwarding> {
+    let mut live = BTreeMap::new();
+    for (_, port) in view.picture.ports_of(view.network) {
+        let tunnels = view.members(port).filter_map(|peer| view.evidence(peer));
+        for tunnel in tunnels.filter(|tunnel| tunnel.lives()) {
+            let forwarding = Forwarding {
+                state: tunnel.state,
+                configured: tunnel.configured,
+                is_protected: port.is_protected,
+                is_blocked: port.is_blocked,
+                is_bonded: port.members() > 1,
+            };
+            live.insert(tunnel.peer, forwarding);
+        }
+    }
+    live
+}
+
+/// The member in use. An announcer makes a plain port a bond for a moment, which does not count.
+fn bond_member(view: View<'_>) -> Option<Member> {
+    view.active().filter(|_| view.picture.ports_of(view.network).any(|(_, port)| port.members() > 1))
+}
+
+fn has_new_way_to_vlan<'a>(before: View<'a>, after: View<'a>) -> bool {
+    let [then, now] = [before, after].map(|view| {
+        let port = view.picture.vlan_ports.get(&view.network);
+        let site = port.and_then(|port| view.picture.site_bridges.get(&port.place.bridge));
+        (view.patch_port().map(|port| port.patch), view.uses_patch(), port, site.map(|site| &site.nics))
+    });
+    // The site has missed the announcements that were sent while its port blocked.
+    let is_unblocked = after.uses_patch() && !before.hears_vlan() && after.hears_vlan();
+    then != now || is_unblocked
+}
+
+/// The trunks to which a bridge with VMs has got a new link.
+fn joined_trunks<'a>(before: &'a Picture, after: &'a Picture) -> impl Iterator<Item = NetworkId> {
+    let bridges = (before.trunk_links != after.trunk_links).then(|| after.bridges.values());
+    bridges.into_iter().flatten().filter(|bridge| !bridge.guests.is_empty()).filter_map(|bridge| {
+        let member = bridge.network?;
+        after.trunk_links.get(&member).filter(|link| before.trunk_links.get(&member) != Some(link))?.trunk
+    })
+}

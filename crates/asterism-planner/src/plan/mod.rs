@@ -30,6 +30,8 @@ pub struct Plan {
     pub based_on: u64,
     /// Only networks whose choices change.
     pub changes: BTreeMap<NetworkId, TopologyPlan>,
+    /// Networks whose centers will be read from their tunnels when more hosts have answered.
+    pub inheriting: BTreeSet<NetworkId>,
     /// Obstacles, and doubtful hosts that keep their roles.
     pub findings: Vec<Finding>,
     /// Hosts that were judged dead, and why.
@@ -82,6 +84,7 @@ impl<'a> Planner<'a> {
             plan: Plan {
                 based_on: state.revision(),
                 changes: BTreeMap::new(),
+                inheriting: BTreeSet::new(),
                 findings: Vec::new(),
                 dead,
                 plan_again,
@@ -120,6 +123,7 @@ impl<'a> Planner<'a> {
                 topology = Cow::Owned(inherited);
             }
             Err(until) => {
+                self.plan.inheriting.insert(network.id);
                 self.plan.plan_again = self.plan.plan_again.into_iter().chain([until]).min();
                 return None;
             }

@@ -33,7 +33,9 @@ impl Reconciler {
         } = self;
         let state = &*context.state;
         let targets = LazyCell::new(|| context.targets());
-        while let Some((host, mut scope)) = lanes.take_due() {
+        while let Some((host, mut scope)) =
+            lanes.take_due(|host, lane| planning.needs_tunnels_of(state, host, lane))
+        {
             let Some(picture) = lanes.get(host).and_then(|lane| lane.picture().cloned()) else { continue };
 
             // What the host may have now.

@@ -52,7 +52,7 @@ use self::{
     ipsec::Ipsec,
     loops::Withholding,
     overload::Overload,
-    planning::{Planning, needs_tunnels_of},
+    planning::Planning,
     pools::Pools,
     removal::Removal,
 };
@@ -136,7 +136,11 @@ impl Reconciler {
         if !self.context.is_held() {
             self.step(now);
         }
-        self.planning.step(&self.context, &mut self.outbox, &mut self.lanes, now);
+        let has_planned = self.planning.step(&self.context, &mut self.outbox, &mut self.lanes, now);
+        if has_planned && !self.context.is_held() {
+            // Hosts may have waited for this plan.
+            self.step_lanes(now);
+        }
     }
 
     /// The next action, in order.
@@ -357,9 +361,8 @@ impl Reconciler {
     /// Updates everything that depends on a host after an event from it.
     fn follow(&mut self, host: HostId, now: Tick) {
         let Self { context, lanes, duplicates, .. } = self;
-        let must_wait = lanes.get(host).filter(|lane| lane.is_ready()).is_some_and(|lane| {
-            duplicates.needs_claim(&context.state, lanes, host) || needs_tunnels_of(context, lanes, lane, now)
-        });
+        let must_wait = lanes.get(host).is_some_and(Lane::is_ready)
+            && duplicates.needs_claim(&context.state, lanes, host);
         if must_wait && let Some(lane) = lanes.get_mut(host) {
             lane.unclaim(now + timing::RECLAIM);
         }

@@ -1,16 +1,14 @@
 //! Decides when to plan, collects the evidence, and proposes the planned choices.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use asterism_model::{Cause, Host, HostId, NetworkId, NetworkState, Operation};
+use asterism_model::{Cause, HostId, NetworkId, NetworkState, Operation};
 
 use super::{
     base::{Action, Context, Outbox, first_changes},
     hosts::{Lane, Lanes, Phase, Postponed, Seen},
 };
-use crate::{
-    Evidence, Finding, Plan, SessionEvidence, Tick, plan::plan, scope::Scope, succession::awaits_inheritance,
-};
+use crate::{Evidence, Finding, Plan, Tick, plan::plan, scope::Scope, succession::inheritable_networks};
 
 #[derive(Default)]
 pub struct Planning {
@@ -22,6 +20,8 @@ pub struct Planning {
     has_unplanned_news: bool,
     /// The last plan, for `explain` and `verify`.
     plan: Option<Plan>,
+    /// The hosts whose pictures it has considered.
+    considered: BTreeSet<HostId>,
 }
 
 impl Planning {
@@ -67,12 +67,25 @@ impl Planning {
         self.plan_at = Some(self.plan_at.map_or(at, |planned| planned.min(at)));
     }
 
-    /// Plans if this is due.
-    pub fn step(&mut self, context: &Context, outbox: &mut Outbox, lanes: &mut Lanes, now: Tick) {
-        if outbox.proposals.awaits_topology() || self.plan_at.is_none_or(|at| at > now) {
-            return;
+    /// Whether a host gets no write yet, since centers may be read from its tunnels. The write would remove
+    /// these tunnels: a network without centers has none.
+    pub fn needs_tunnels_of(&self, state: &NetworkState, host: HostId, lane: &Lane) -> bool {
+        let plan = self.plan.as_ref().filter(|_| self.considered.contains(&host));
+        if plan.is_some_and(|plan| plan.inheriting.is_empty() && plan.changes.is_empty()) {
+            return false;
         }
-        let plan = plan(&context.state, &self.evidence(lanes), &context.settings.timeouts, now);
+        let is_undecided =
+            |id| plan.is_none_or(|plan| plan.inheriting.contains(&id) || plan.changes.contains_key(&id));
+        lane.picture().is_some_and(|picture| inheritable_networks(state, picture).any(is_undecided))
+    }
+
+    /// Plans if this is due, and returns whether it was.
+    pub fn step(&mut self, context: &Context, outbox: &mut Outbox, lanes: &mut Lanes, now: Tick) -> bool {
+        if outbox.proposals.awaits_topology() || self.plan_at.is_none_or(|at| at > now) {
+            return false;
+        }
+        let evidence = self.evidence(lanes);
+        let plan = plan(&context.state, &evidence, &context.settings.timeouts, now);
         for (host, lane) in lanes.iter_mut() {
             lane.judged(plan.dead.get(host), now);
         }
@@ -92,6 +105,8 @@ impl Planning {
             }));
         }
         self.plan = Some(plan);
+        self.considered = evidence.pictures.into_keys().collect();
+        true
     }
 
     /// The evidence of this leadership.
@@ -110,18 +125,6 @@ impl Planning {
             changed_at: self.changed_at.clone(),
         }
     }
-}
-
-/// Whether the first write to a host must wait until a plan has read the centers from its tunnels. The write
-/// would remove these tunnels, since a network without centers has none.
-pub fn needs_tunnels_of(context: &Context, lanes: &Lanes, lane: &Lane, now: Tick) -> bool {
-    let SessionEvidence::Up { since } = lane.evidence().session else { return false };
-    // The planner waits half of this time for other hosts.
-    let is_new = now < since + context.settings.timeouts.contact * 2;
-    let is_candidate = |host: &Host| {
-        host.is_eligible() && (lanes.answers(host.id) || lanes.get(host.id).is_some_and(Lane::is_untried))
-    };
-    is_new && lane.picture().is_some_and(|picture| awaits_inheritance(&context.state, picture, &is_candidate))
 }
 
 /// The networks in which the host does not have everything yet that it can have.

@@ -4,26 +4,18 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use asterism_model::{
-    Cause, Choice, Host, HostId, NetworkId, NetworkState, PoolId, Resilience, Star, Timestamp, Topology,
-    Wiring,
+    Cause, Choice, HostId, NetworkId, NetworkState, PoolId, Resilience, Star, Timestamp, Topology, Wiring,
     target::{tunnel_peer, uplink_name},
 };
 
 use super::Succession;
 use crate::{Picture, SessionEvidence, Tick};
 
-/// Whether a host has tunnels of a network whose centers are yet to be found. There are none to find unless
-/// one of its hosts is a candidate.
-pub fn awaits_inheritance(
-    state: &NetworkState,
-    picture: &Picture,
-    is_candidate: &dyn Fn(&Host) -> bool,
-) -> bool {
-    let mut starless =
-        state.tunnel_owners().filter(|owner| state.topologies().get(&owner.id).is_none_or(lacks_stars));
-    starless.any(|owner| {
-        picture.tunnels().of(owner.id).next().is_some() && state.participants_of(owner).any(is_candidate)
-    })
+/// The networks without stars of which a host has tunnels.
+pub fn inheritable_networks(state: &NetworkState, picture: &Picture) -> impl Iterator<Item = NetworkId> {
+    let owners = state.tunnel_owners().map(|owner| owner.id);
+    let starless = owners.filter(|id| state.topologies().get(id).is_none_or(lacks_stars));
+    starless.filter(|id| picture.tunnels().of(*id).next().is_some())
 }
 
 fn lacks_stars(topology: &Topology) -> bool {
@@ -36,7 +28,7 @@ impl Succession<'_> {
     /// pool-center.
     ///
     /// # Errors
-    /// Hosts may still answer until this time.
+    /// Hosts that could be centers may still answer until this time.
     pub fn inherit(&self) -> Result<Option<Topology>, Tick> {
         let (network, evidence) = (self.network.id, self.election.evidence);
         let hosts = || self.members.of_network(self.network);
@@ -46,7 +38,7 @@ impl Succession<'_> {
         {
             return Ok(None);
         }
-        let awaited = hosts().filter_map(|host| {
+        let awaited = hosts().filter(|host| host.is_eligible()).filter_map(|host| {
             let SessionEvidence::Awaited { since, .. } = evidence.hosts.get(&host.id)?.session else {
                 return None;
             };

@@ -62,7 +62,7 @@ use crate::{
     participants::Participants,
 };
 pub use conversion::Converted;
-pub use inheritance::awaits_inheritance;
+pub use inheritance::inheritable_networks;
 use tunnel_states::TunnelStates;
 
 /// One network, with choices that may have been made in this plan.

@@ -69,8 +69,10 @@ impl Lanes {
     }
 
     /// The first host that can be compared now and needs it, with its agenda.
-    pub fn take_due(&mut self) -> Option<(HostId, Scope)> {
-        self.0.iter_mut().find_map(|(host, lane)| Some((*host, lane.take_agenda()?)))
+    pub fn take_due(&mut self, must_wait: impl Fn(HostId, &Lane) -> bool) -> Option<(HostId, Scope)> {
+        let (host, lane) =
+            self.0.iter_mut().find(|(host, lane)| lane.is_due() && !must_wait(**host, lane))?;
+        Some((*host, lane.take_agenda()))
     }
 
     pub fn insert(&mut self, host: HostId, lane: Lane) {

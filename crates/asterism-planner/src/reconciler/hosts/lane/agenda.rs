@@ -25,9 +25,13 @@ impl Lane {
         kept.filter(|(_, peers)| is_selected(peers)).for_each(|(network, _)| self.agenda.add(*network));
     }
 
-    /// The networks to compare now, if it is ready and there are any.
-    pub fn take_agenda(&mut self) -> Option<Scope> {
-        (self.is_ready() && !self.agenda.is_empty()).then(|| self.agenda.take())
+    /// Whether the host can be compared now, and needs it.
+    pub fn is_due(&self) -> bool {
+        self.is_ready() && !self.agenda.is_empty()
+    }
+
+    pub fn take_agenda(&mut self) -> Scope {
+        self.agenda.take()
     }
 
     /// Sets what a comparison has left to do.

@@ -33,6 +33,7 @@ use tracing::{debug, warn};
 
 use crate::{
     access::{Revoked, join},
+    config::ConnectionLimits,
     consensus::Consensus,
     credentials::CredentialState,
 };
@@ -45,14 +46,6 @@ const QUEUE: usize = 64;
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// The pause after a failed accept. Usually file descriptors have run out, and one must be closed first.
 const PAUSE: Duration = Duration::from_millis(50);
-
-/// How many connections may be open at once.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ConnectionLimits {
-    pub total: usize,
-    /// From one address.
-    pub per_address: usize,
-}
 
 /// What a handshake needs.
 #[derive(Clone)]

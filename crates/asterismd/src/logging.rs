@@ -4,15 +4,28 @@
 use std::{env, fmt};
 
 use anyhow::{Context as _, anyhow, bail};
+use serde::Deserialize;
 use tracing_subscriber::{EnvFilter, filter::LevelFilter};
-
-use crate::config::{LogConfig, LogFormat};
 
 /// Overrides the configuration.
 const VARIABLE: &str = "ASTERISM_LOG";
 
 const EXPECTED: &str =
     "expected error, warn, info, debug, trace or off, also per module, for example info,asterism_raft=debug";
+
+#[derive(Debug, Clone)]
+pub struct LogConfig {
+    pub filter: LogFilter,
+    pub format: LogFormat,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LogFormat {
+    #[default]
+    Text,
+    Json,
+}
 
 /// A checked filter; [`EnvFilter`] itself can't be cloned.
 #[derive(Clone, PartialEq, Eq)]

@@ -52,15 +52,6 @@ impl Ports {
     }
 }
 
-/// Whether only one socket can listen at these addresses. Both can be bound.
-pub fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
-    let covers =
-        |all: SocketAddr, it: SocketAddr| all.ip().is_unspecified() && (all.is_ipv6() || it.is_ipv4());
-    one.port() == other.port()
-        && one.port() != 0
-        && (one.ip() == other.ip() || covers(one, other) || covers(other, one))
-}
-
 /// For a port that is open only at times. Within a runtime.
 pub fn listen_at(key: &'static str, address: SocketAddr) -> Result<TcpListener, PortError> {
     bind(key, address)?.listen(BACKLOG).map_err(|source| PortError { key, address, source })

@@ -8,14 +8,12 @@
 
 use std::{
     collections::BTreeMap,
-    path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::{Duration, SystemTime},
+    time::SystemTime,
 };
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use asterism_model::{Caller, Name, NodeId};
-use asterism_pki::files::read_certificates;
 use opentelemetry::{
     Context, KeyValue, Value,
     trace::{Span as _, SpanKind, Status, TraceContextExt as _, Tracer as _, TracerProvider as _},
@@ -25,75 +23,16 @@ use opentelemetry_sdk::{
     Resource,
     trace::{SdkTracer, SdkTracerProvider, Span},
 };
-use serde::Deserialize;
-use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Uri};
 use tracing::warn;
 
-use crate::clock;
+use crate::{
+    clock,
+    config::{EXPORT_DEADLINE, TraceConfig},
+};
 
 /// Only this many of the newest changes get spans for the leader's steps. Otherwise, after a burst of
 /// changes, each step would create hundreds of spans.
 const MAX_FOLLOWED: usize = 16;
-/// The deadline for each export to the collector, including the last one at exit.
-const DEADLINE: Duration = Duration::from_secs(3);
-/// A silent collector is asked for a sign of life this often: spans must not go to a machine that was reset.
-const KEEP_ALIVE: Duration = Duration::from_secs(10);
-
-/// `[traces]`
-#[derive(Debug, Deserialize, Default)]
-#[serde(deny_unknown_fields, default)]
-pub(crate) struct RawTraces {
-    endpoint: Option<String>,
-    ca: Option<PathBuf>,
-}
-
-/// Where traces go.
-#[derive(Debug, Clone)]
-pub struct TraceConfig {
-    collector: Endpoint,
-}
-
-impl RawTraces {
-    /// `None` where nothing is to be traced.
-    pub(crate) fn check(&self, base: &Path) -> anyhow::Result<Option<TraceConfig>> {
-        let Some(text) = self.endpoint.as_deref().map(str::trim).filter(|text| *text != "off") else {
-            return Ok(None);
-        };
-        let uri = text.parse::<Uri>().ok().filter(|uri| uri.authority().is_some());
-        let scheme = uri.as_ref().and_then(Uri::scheme_str);
-        let (Some(uri), Some(scheme @ ("http" | "https"))) = (&uri, scheme) else {
-            bail!(
-                "traces.endpoint: `{text}` is not a collector's address; expected http://HOST:4317, https://HOST:4317 \
-                or off"
-            );
-        };
-        let mut collector = Endpoint::from(uri.clone())
-            .connect_timeout(DEADLINE)
-            .timeout(DEADLINE)
-            .tcp_keepalive(Some(KEEP_ALIVE))
-            .http2_keep_alive_interval(KEEP_ALIVE)
-            .keep_alive_timeout(DEADLINE)
-            .keep_alive_while_idle(true);
-        match (&self.ca, scheme) {
-            (Some(ca), "https") => {
-                let authorities = read_certificates(&base.join(ca)).context("traces.ca")?;
-                let pem: String = authorities.iter().map(asterism_pki::Certificate::to_pem).collect();
-                let tls = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(pem)).timeout(DEADLINE);
-                collector = collector.tls_config(tls).context("traces.ca: expected certificates in PEM")?;
-            }
-            (None, "https") => {
-                bail!(
-                    "traces.ca: an https endpoint needs this key; expected the CA that signed the certificate of {text}"
-                )
-            }
-            (Some(_), _) => {
-                bail!("traces.ca: {text} is not https; expected an https endpoint, or no traces.ca")
-            }
-            (None, _) => {}
-        }
-        Ok(Some(TraceConfig { collector }))
-    }
-}
 
 /// A handle; clones send to the same collector.
 #[derive(Clone, Default)]
@@ -118,7 +57,7 @@ impl Traces {
         let exporter = SpanExporter::builder()
             .with_tonic()
             .with_channel(config.collector.connect_lazy())
-            .with_timeout(DEADLINE)
+            .with_timeout(EXPORT_DEADLINE)
             .build()
             .context("traces")?;
         let resource = Resource::builder()
@@ -165,7 +104,7 @@ impl Traces {
     /// Sends the remaining spans. Blocks for a few seconds at most.
     pub fn stop(&self) {
         let Some(sending) = &self.sending else { return };
-        if let Err(error) = sending.provider.shutdown_with_timeout(DEADLINE) {
+        if let Err(error) = sending.provider.shutdown_with_timeout(EXPORT_DEADLINE) {
             warn!(%error, "sending the last traces failed");
         }
     }
@@ -287,34 +226,6 @@ impl Drop for Step {
                     span.set_status(Status::error(outcome.clone()));
                 }
             }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_bad_collector_is_refused_with_what_would_be_valid() {
-        let refusal = |endpoint: Option<&str>, ca: Option<&str>| {
-            let raw = RawTraces { endpoint: endpoint.map(str::to_owned), ca: ca.map(PathBuf::from) };
-            raw.check(Path::new("/nonexistent"))
-                .map(|config| config.is_some())
-                .map_err(|error| format!("{error:#}"))
-        };
-        assert_eq!(refusal(None, None), Ok(false));
-        assert_eq!(refusal(Some("off"), Some("ca.pem")), Ok(false));
-        assert_eq!(refusal(Some("http://127.0.0.1:4317"), None), Ok(true));
-        for (endpoint, ca, key, expected) in [
-            (Some("127.0.0.1:4317"), None, "traces.endpoint", "http://HOST:4317"),
-            (Some("ftp://a:1"), None, "traces.endpoint", "http://HOST:4317"),
-            (Some("https://a:4317"), None, "traces.ca", "the CA that signed"),
-            (Some("https://a:4317"), Some("ca.pem"), "traces.ca", "/nonexistent/ca.pem"),
-            (Some("http://a:4317"), Some("ca.pem"), "traces.ca", "https"),
-        ] {
-            let text = refusal(endpoint, ca).unwrap_err();
-            assert!(text.contains(key) && text.contains(expected), "{text}");
         }
     }
 }

@@ -7,84 +7,26 @@
 mod retention;
 mod state;
 
-use std::{
-    fs, io,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{fs, io, path::PathBuf, time::Duration};
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use asterism_file::{Existing, Readers};
 use asterism_model::{
     NodeId, Timestamp,
     backup::{Backup, TakenAt},
 };
 use asterism_raft::{Replica, View};
-use serde::Deserialize;
 use tokio::{
     sync::watch,
     time::{MissedTickBehavior, interval},
 };
 use tracing::{info, warn};
 
-use crate::{
-    clock::Clock,
-    config::{DurationText, directory, duration},
-};
+use crate::{clock::Clock, config::SnapshotPlan};
 pub use state::{BackupState, check_writable};
 
-/// When files are written, and how long they are kept.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SnapshotPlan {
-    pub dir: PathBuf,
-    /// `None`: never.
-    pub every: Option<Duration>,
-    /// How many files are kept at most.
-    pub keep: usize,
-    /// Older ones go before that, down to a minimum.
-    pub max_age: Duration,
-}
-
-/// `[snapshots]` of the configuration.
-#[derive(Deserialize, Default)]
-#[serde(deny_unknown_fields, default)]
-pub struct RawSnapshots {
-    dir: Option<PathBuf>,
-    every: Option<DurationText>,
-    keep: Option<usize>,
-    max_age: Option<DurationText>,
-}
-
-const EVERY: Duration = Duration::from_secs(3600);
-/// Two days of hourly backups.
-const KEEP: usize = 48;
 /// How long the first backup waits for the clocks to be compared.
 const CLOCKS_DEADLINE: Duration = Duration::from_secs(5);
-const MAX_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
-
-impl RawSnapshots {
-    /// # Errors
-    /// Names the key, and what would be valid.
-    pub fn check(self, base: &Path, data_dir: &Path) -> anyhow::Result<SnapshotPlan> {
-        let keep = self.keep.unwrap_or(KEEP);
-        if keep == 0 {
-            bail!("snapshots.keep: 0 would keep none; expected 1 or more, or every = \"never\"");
-        }
-        let every = match self.every.as_deref() {
-            Some("never") => None,
-            text => Some(duration("snapshots.every", text, EVERY)?),
-        };
-        Ok(SnapshotPlan {
-            dir: match self.dir {
-                Some(dir) => directory("snapshots.dir", &dir, base)?,
-                None => data_dir.join("backups"),
-            },
-            every,
-            keep,
-            max_age: duration("snapshots.max_age", self.max_age.as_deref(), MAX_AGE)?,
-        })
-    }
-}
 
 /// Whose state is kept.
 pub struct Source {
@@ -229,6 +171,8 @@ fn taken_at(name: &str) -> Option<Timestamp> {
 
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
     use asterism_model::{ClusterId, Command, NetworkState, Operation};
 
     use super::*;
@@ -289,15 +233,5 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let file = keep(&plan(dir.path(), 3, 1), &backup(0), None).unwrap();
         assert_eq!(Backup::decode(&fs::read(file).unwrap()).unwrap(), backup(0));
-    }
-
-    #[test]
-    fn a_bad_plan_names_its_key() {
-        let check =
-            |raw: RawSnapshots| raw.check(Path::new("/etc"), Path::new("/var")).unwrap_err().to_string();
-        let keep = RawSnapshots { keep: Some(0), ..RawSnapshots::default() };
-        assert!(check(keep).starts_with("snapshots.keep: 0 would keep none"));
-        let every = RawSnapshots { every: Some("soon".into()), ..RawSnapshots::default() };
-        assert!(check(every).starts_with("snapshots.every: `soon` is not a duration"));
     }
 }

@@ -6,10 +6,18 @@ use anyhow::Context as _;
 use serde::Deserialize;
 
 use super::at_least;
-use crate::firewall::FirewallConfig;
 
 /// About a third of a connection table of 65,536 entries, which is usual for a small host.
 const CONNECTION_LIMIT: u64 = 20_000;
+
+#[derive(Debug, Clone, Copy)]
+pub struct FirewallConfig {
+    pub port: Option<u16>,
+    /// The address that hosts call, if a NAT hides ours.
+    pub advertise: Option<IpAddr>,
+    /// More new connections of a port within [`asterism_firewall::ENTRY_LIFE`] are a problem.
+    pub connection_limit: u64,
+}
 
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields, default)]

@@ -3,7 +3,6 @@
 use serde::Deserialize;
 
 use super::at_least;
-use crate::listener::ConnectionLimits;
 
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields, default)]
@@ -25,6 +24,14 @@ pub struct Limits {
     pub request_bytes: usize,
     /// Per caller; a burst may use the allowance of two seconds.
     pub writes_per_second: u64,
+}
+
+/// How many connections may be open at once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ConnectionLimits {
+    pub total: usize,
+    /// From one address.
+    pub per_address: usize,
 }
 
 impl Default for Limits {

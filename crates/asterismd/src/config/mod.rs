@@ -4,6 +4,10 @@
 
 mod firewall;
 mod limits;
+mod listen;
+mod peers;
+mod snapshots;
+mod traces;
 mod values;
 
 use std::{
@@ -19,20 +23,27 @@ use asterism_model::{HostPort, Name, NodeId, address::listen_address, pasted::Pa
 use asterism_ovsdb::SessionConfig;
 use asterism_planner::Settings;
 use asterism_raft::{ReplicaConfig, Timing};
-pub use limits::Limits;
-use limits::RawLimits;
 use serde::Deserialize;
-pub(crate) use values::{DurationText, directory, duration};
-use values::{at_least, parse};
 
+use self::{
+    limits::RawLimits,
+    listen::{metrics_address, overlap},
+    peers::check_peers,
+    snapshots::RawSnapshots,
+    traces::RawTraces,
+    values::{DurationText, at_least, directory, duration, parse},
+};
 use crate::{
-    addresses::check_peers,
-    backups::{RawSnapshots, SnapshotPlan},
     credentials::{CredentialFiles, CredentialTexts, HostFiles},
-    firewall::FirewallConfig,
-    logging::LogFilter,
+    logging::{LogConfig, LogFilter, LogFormat},
     pools::PoolAccess,
-    traces::{RawTraces, TraceConfig},
+};
+
+pub use self::{
+    firewall::FirewallConfig,
+    limits::{ConnectionLimits, Limits},
+    snapshots::SnapshotPlan,
+    traces::{EXPORT_DEADLINE, TraceConfig},
 };
 
 /// The validated configuration.
@@ -75,20 +86,6 @@ pub struct Config {
 pub struct AlarmConfig {
     /// Free bytes under `data_dir`.
     pub disk_free_min: u64,
-}
-
-#[derive(Debug, Clone)]
-pub struct LogConfig {
-    pub filter: LogFilter,
-    pub format: LogFormat,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum LogFormat {
-    #[default]
-    Text,
-    Json,
 }
 
 #[derive(Deserialize)]
@@ -229,8 +226,8 @@ impl Config {
         let advertise = HostPort::reachable(&raw.advertise).context("advertise")?;
         let data_dir = directory("data_dir", &raw.data_dir, base)?;
         let files = credential_files(&raw.tls, raw.ovsdb.tls.as_ref(), raw.secrets.as_ref(), base, &data_dir);
-        let metrics = crate::metrics::address(raw.metrics.listen.as_deref())?;
-        if let Some(metrics) = metrics.filter(|metrics| crate::ports::overlap(*metrics, listen)) {
+        let metrics = metrics_address(raw.metrics.listen.as_deref())?;
+        if let Some(metrics) = metrics.filter(|metrics| overlap(*metrics, listen)) {
             bail!("metrics.listen: {metrics} is taken by `listen`; expected another port");
         }
         let texts = files.read()?;

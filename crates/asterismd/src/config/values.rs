@@ -16,7 +16,7 @@ use serde::{
 
 /// A length of time as it is written, with its unit.
 #[derive(Debug, Clone)]
-pub(crate) struct DurationText(String);
+pub(super) struct DurationText(String);
 
 impl Deref for DurationText {
     type Target = str;
@@ -71,7 +71,7 @@ pub(super) fn parse<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
     })
 }
 
-pub(crate) fn duration(key: &str, text: Option<&str>, default: Duration) -> anyhow::Result<Duration> {
+pub(super) fn duration(key: &str, text: Option<&str>, default: Duration) -> anyhow::Result<Duration> {
     let Some(text) = text else { return Ok(default) };
     let parsed = humantime::parse_duration(text).ok().filter(|duration| !duration.is_zero());
     parsed.with_context(|| {
@@ -88,7 +88,7 @@ pub(super) fn at_least(key: &str, number: Option<u64>, least: u64, default: u64)
 }
 
 /// A directory that is made if it is absent, relative to the configuration's.
-pub(crate) fn directory(key: &str, path: &Path, base: &Path) -> anyhow::Result<PathBuf> {
+pub(super) fn directory(key: &str, path: &Path, base: &Path) -> anyhow::Result<PathBuf> {
     if path.as_os_str().is_empty() {
         bail!(
             "{key}: is empty; expected a directory of this controller's own, for example /var/lib/asterism"

@@ -9,7 +9,8 @@ use asterism_file::{Existing, Readers};
 use asterism_ovsdb::{Identity, TlsConfig as OvsdbTls, Trust};
 use asterism_pki::{Certificate, PkiError, files};
 
-use crate::{pools::HostIdentity, secrets::Keyring};
+use super::HostIdentity;
+use crate::secrets::Keyring;
 
 /// The absolute paths of the files.
 #[derive(Debug, Clone)]

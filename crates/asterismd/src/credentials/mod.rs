@@ -6,6 +6,7 @@
 
 mod acceptance;
 mod files;
+mod identity;
 mod validity;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -25,9 +26,10 @@ use tokio_rustls::rustls::{
 };
 use tracing::{info, warn};
 
-use crate::{clock::Clock, peers::PeerClients, pools::HostIdentity, secrets::Keyring, tasks::Ticks};
+use crate::{clock::Clock, peers::PeerClients, secrets::Keyring, tasks::Ticks};
 
 pub use files::{CredentialFiles, CredentialTexts, HostFiles, TlsTexts};
+pub use identity::{HostIdentity, IdentityError};
 
 /// The interval between warnings about an expiring certificate.
 const WARN_AGAIN: Duration = Duration::from_secs(24 * 3600);

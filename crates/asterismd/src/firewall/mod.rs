@@ -31,22 +31,15 @@ use tracing::{info_span, warn};
 pub use problems::{CLIENT_ONLY, problems};
 pub use view::{FirewallView, Lack};
 
-use crate::{clock::Clock, counters::Counters, credentials::Credentials, leader::LeadingView};
+use crate::{
+    clock::Clock, config::FirewallConfig, counters::Counters, credentials::Credentials, leader::LeadingView,
+};
 use bridge::Bridge;
 use listener::{Callers, Listener};
 use session::Rules;
 
 /// The longest pause between two attempts to open a port.
 const RETRY: Duration = Duration::from_secs(1);
-
-#[derive(Debug, Clone, Copy)]
-pub struct FirewallConfig {
-    pub port: Option<u16>,
-    /// The address that hosts call, if a NAT hides ours.
-    pub advertise: Option<IpAddr>,
-    /// More new connections of a port within [`asterism_firewall::ENTRY_LIFE`] are a problem.
-    pub connection_limit: u64,
-}
 
 /// The firewalls of one leadership. Dropping this closes all ports and connections; the flows stay.
 pub struct Firewalls {

@@ -20,7 +20,8 @@ use super::{NoAnswer, SESSION_PANICKED};
 use crate::{
     clock::Clock,
     counters::Counters,
-    pools::{HostIdentity, HostTrust, trust_of_host},
+    credentials::HostIdentity,
+    pools::{HostTrust, trust_of_host},
     traces::Step,
 };
 

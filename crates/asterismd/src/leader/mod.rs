@@ -39,9 +39,10 @@ pub use view::{LeaderView, LeaderWatch, LeadingView, PoolHealth};
 
 use crate::{
     clock::Clock,
+    config::FirewallConfig,
     counters::Counters,
     credentials::{CredentialState, Credentials},
-    firewall::{FirewallConfig, Firewalls},
+    firewall::Firewalls,
     pools::PoolAccess,
     traces::Traces,
     tunnel_keys::secrets_for,

@@ -3,10 +3,8 @@
 //! The endpoint uses plain HTTP without authentication, so it serves no secrets and accepts only GET. It is
 //! off unless the configuration names an address.
 
-use std::{convert::Infallible, net::SocketAddr, sync::Arc, time::Duration};
+use std::{convert::Infallible, sync::Arc, time::Duration};
 
-use anyhow::Context as _;
-use asterism_model::address::listen_address;
 use http_body_util::Full;
 use hyper::{
     HeaderMap, Method, Request, Response, StatusCode, body::Bytes, header, server::conn::http1,
@@ -33,19 +31,6 @@ const PAUSE: Duration = Duration::from_millis(100);
 const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 const PROMETHEUS: &str = "text/plain; version=0.0.4; charset=utf-8";
 const TEXT: &str = "text/plain; charset=utf-8";
-
-/// Parses the configured listen address; `None` disables the listener.
-///
-/// # Errors
-/// It is no address.
-pub fn address(listen: Option<&str>) -> anyhow::Result<Option<SocketAddr>> {
-    match listen {
-        None | Some("off") => Ok(None),
-        Some(text) => {
-            listen_address(text).map(Some).context("metrics.listen: neither \"off\" nor an address")
-        }
-    }
-}
 
 /// Serves until `stopped`.
 pub async fn serve(listener: TcpListener, metrics: Metrics, mut stopped: watch::Receiver<bool>) {

@@ -21,7 +21,7 @@ use asterism_planner::Targets;
 use asterism_raft::{Replica, Role};
 use tokio::sync::watch;
 
-pub use http::{address, serve};
+pub use http::serve;
 pub use sheet::{Definition, Sheet};
 
 use crate::{agreement::Compared, clock::Clock, counters::Counters, leader::LeaderWatch, vitals::Vitals};

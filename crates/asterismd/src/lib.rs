@@ -1,51 +1,35 @@
 //! A controller replica: connects consensus, the planner and the hosts' OVSDBs, and serves operators.
 //!
-//! [`run`] connects the parts. [`leader`] is the loop that elects centers and changes hosts while this
-//! replica leads. [`admin`] answers operators. Followers take part in consensus, answer reads, and check
-//! their way to the hosts when the leader asks ([`reach`]).
+//! [`run`] connects the parts. Each part is a folder, and imports only from the parts above it in this table.
+//! `tests/layers.rs` checks that.
+//!
+//! | module | job |
+//! |---|---|
+//! | `base` | clocks, tasks, logs; handles for the log and for the other replicas |
+//! | `keys` | certificates, cluster keys and secrets |
+//! | `pools` | logs in to XCP-ng pools, and examines them |
+//! | `config` | the configuration file |
+//! | `replica` | what each replica keeps up: ports, membership, time, backups, traces |
+//! | `access` | who may connect, and who may call what |
+//! | `leader` | the loop that elects centers, and changes hosts, pools and firewalls |
+//! | `monitoring` | status, metrics, alarms, webhooks; checks of the replicas' states and of their reach |
+//! | `admin` | answers operators |
+//! | `server` | the one port with all services |
+//! | `commands` | `init`, `join`, `dev`, `recover`, and the checks before a start |
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod access;
-pub mod addresses;
 pub mod admin;
-pub mod agreement;
-mod alarms;
-pub mod backups;
-mod bfd_secret;
-mod busy;
-pub mod clock;
+pub mod base;
+pub mod commands;
 pub mod config;
-pub mod consensus;
-pub mod counters;
-pub mod credentials;
-pub mod dev;
-pub mod ending;
-pub mod firewall;
-mod http_api;
+pub mod keys;
 pub mod leader;
-pub mod listener;
-mod live;
-pub mod logging;
-pub mod members;
-pub mod metrics;
-mod notify;
-pub mod peers;
+pub mod monitoring;
 pub mod pools;
-mod ports;
-pub mod reach;
-pub mod recover;
-pub mod secrets;
+pub mod replica;
 mod server;
-pub mod setup;
-pub mod startup;
-pub mod status;
-mod tasks;
-pub mod timekeeping;
-pub mod traces;
-pub mod tunnel_keys;
-pub mod vitals;
-mod webhooks;
 
 use std::{sync::Arc, time::Duration};
 
@@ -60,20 +44,23 @@ use tracing::{error, info, warn};
 
 pub use config::Config;
 
-use agreement::Compared;
-use backups::BackupState;
-use clock::Clock;
-use counters::Counters;
-use credentials::{CredentialState, Reloader};
-use ending::Exit;
-use leader::{LeaderThreads, LeaderView};
-use notify::Supervisor;
-use peers::PeerClients;
-use server::Serving;
-use startup::Startup;
-use tasks::Tasks;
-use traces::Traces;
-use vitals::Vitals;
+use crate::{
+    base::{
+        clock::Clock, counters::Counters, ending::Exit, notify::Supervisor, peers::PeerClients, tasks::Tasks,
+    },
+    commands::startup::Startup,
+    keys::credentials::{CredentialState, Reloader},
+    leader::{LeaderThreads, LeaderView},
+    monitoring::{agreement::Compared, reach},
+    replica::{
+        addresses,
+        backups::{self, BackupState},
+        members, timekeeping,
+        traces::Traces,
+        vitals::Vitals,
+    },
+    server::Serving,
+};
 
 /// How long a stopping leader tries to transfer leadership. An election would take as long.
 const HAND_OVER: Duration = Duration::from_secs(2);
@@ -85,7 +72,7 @@ const STOP: Duration = Duration::from_secs(3);
 /// restart.
 const STOP_FAILED: Duration = Duration::from_millis(500);
 
-/// Runs a replica until it is told to stop, or fails. From then on the process has a deadline ([`ending`]).
+/// Runs a replica until it is told to stop, or fails. The process then has a deadline ([`base::ending`]).
 ///
 /// # Errors
 /// It could not start.

@@ -12,12 +12,16 @@ use anyhow::Context as _;
 use asterism_model::{HostPort, Name, pasted};
 use asterismd::{
     Config,
-    clock::Clock,
-    dev::Dev,
-    ending::{self, Exit},
-    logging,
-    setup::{self, Site},
-    startup::{self, Findings},
+    base::{
+        clock::Clock,
+        ending::{self, Exit},
+        logging,
+    },
+    commands::{
+        dev::Dev,
+        setup::{self, Site},
+        startup::{self, Findings},
+    },
 };
 use clap::{CommandFactory as _, Parser, Subcommand};
 use tokio::runtime::{Builder, Runtime};
@@ -170,7 +174,7 @@ fn start(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     startup::keep_private(&config.data_dir);
     let runtime = runtime()?;
     if let Some((from, yes)) = recovery {
-        return runtime.block_on(asterismd::recover::run(config, from, yes));
+        return runtime.block_on(asterismd::commands::recover::run(config, from, yes));
     }
     match runtime.block_on(asterismd::run(config)) {
         Ok(exit) => exit.leave(),

@@ -9,7 +9,7 @@ use std::{
 
 use asterism_model::NodeId;
 use asterism_pki::{InitialPki, Subject};
-use asterismd::{Config, clock::Clock};
+use asterismd::{Config, base::clock::Clock};
 
 /// Of three and five nodes.
 const EXAMPLES: [&str; 5] = ["node1.toml", "node2.toml", "node3.toml", "node4.toml", "node5.toml"];

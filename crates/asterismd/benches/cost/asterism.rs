@@ -16,7 +16,7 @@ use asterism_api::{
 use asterism_model::NodeId;
 use asterism_pki::{InitialPki, Subject};
 use asterism_rig::ports;
-use asterismd::clock::Clock;
+use asterismd::base::clock::Clock;
 
 use crate::{
     contender::{self, Contender},

@@ -14,7 +14,7 @@ use tokio::{
 use tonic::Request;
 use tracing::{debug, warn};
 
-use crate::{
+use crate::base::{
     consensus::{Consensus, DEADLINE, proposal_failure},
     peers::PeerClients,
 };

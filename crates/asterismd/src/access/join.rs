@@ -7,7 +7,7 @@ use asterism_model::Operation;
 use asterism_pki::token;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
-use crate::consensus::Consensus;
+use crate::base::consensus::Consensus;
 
 const REMEDY: &str = "`asterctl controller add ID=HOST:PORT --token` issues another one for a controller, and \
                       `asterctl pki renew NAME --token` for a person; \

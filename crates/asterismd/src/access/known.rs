@@ -15,7 +15,7 @@ use tokio::{
 use tracing::debug;
 
 use super::seen::NAME;
-use crate::{
+use crate::base::{
     consensus::{Consensus, DEADLINE},
     peers::PeerClients,
 };

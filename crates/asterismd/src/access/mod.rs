@@ -9,6 +9,7 @@ pub mod caller;
 mod denied;
 pub mod join;
 pub mod known;
+pub mod listener;
 mod rate;
 mod revoked;
 mod seen;
@@ -35,7 +36,7 @@ use tonic::{
 };
 use tower_layer::Layer;
 
-use crate::clock::Clock;
+use crate::base::clock::Clock;
 pub use denied::{Denied, report as report_denied};
 pub use rate::WriteRate;
 pub use revoked::Revoked;

@@ -11,10 +11,9 @@ use tracing::{debug, info};
 
 use super::{health::Health, read::Reader};
 use crate::{
-    alarms::{Look, Tracker, Vm, next_report},
-    busy::run_blocking,
-    consensus::Consensus,
+    base::{busy::run_blocking, consensus::Consensus},
     leader::{LeaderWatch, LeadingView},
+    monitoring::alarms::{Look, Tracker, Vm, next_report},
 };
 
 /// The precision of the recorded times. Also the longest wait for a leader that is repairing something.

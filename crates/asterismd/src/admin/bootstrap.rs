@@ -8,7 +8,7 @@ use asterism_raft::{InitError, Replica};
 use tonic::Request;
 
 use super::{propose::Proposer, router::forwarded, upgrade::Upgrades};
-use crate::peers::PeerClients;
+use crate::base::peers::PeerClients;
 
 /// How long the creation may take: all members are asked, and one is elected.
 const INIT_DEADLINE: Duration = Duration::from_secs(15);

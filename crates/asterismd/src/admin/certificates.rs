@@ -11,7 +11,10 @@ use tracing::info;
 
 use super::propose::Proposer;
 use crate::{
-    access::known, busy::run_blocking, consensus::Consensus, credentials::CredentialFiles, status::Statuses,
+    access::known,
+    base::{busy::run_blocking, consensus::Consensus},
+    keys::credentials::CredentialFiles,
+    monitoring::status::Statuses,
 };
 
 const NODE_TOKEN_MS: u64 = 3_600_000;

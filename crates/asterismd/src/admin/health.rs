@@ -9,10 +9,12 @@ use futures::future::join_all;
 use tokio::time::Instant;
 
 use crate::{
-    consensus::Consensus,
-    live,
-    members::waits_for,
-    status::{RECENT_LEADERS, Statuses},
+    base::consensus::Consensus,
+    monitoring::{
+        live,
+        status::{RECENT_LEADERS, Statuses},
+    },
+    replica::members::waits_for,
 };
 
 /// Answers questions about the replicas.

@@ -7,7 +7,7 @@ use asterism_api::{ApiError, Reason, v1};
 use asterism_model::{Caller, Operation, StateVersion};
 
 use super::propose::Proposer;
-use crate::{consensus::Consensus, leader::LeaderWatch, live::losses};
+use crate::{base::consensus::Consensus, leader::LeaderWatch, monitoring::live::losses};
 
 /// How many timelines a host may be ahead. This is more than anybody starts, so a manual edit on a host can't
 /// use up the ids of all networks.

@@ -14,9 +14,9 @@ use v1::change_members_request::Change;
 
 use super::propose::Proposer;
 use crate::{
-    consensus::{Consensus, DEADLINE},
-    members::MAX_VOTERS,
-    status::Statuses,
+    base::consensus::{Consensus, DEADLINE},
+    monitoring::status::Statuses,
+    replica::members::MAX_VOTERS,
 };
 
 /// How long a transfer of leadership may take, including the time for a voter to catch up.
@@ -248,7 +248,7 @@ impl Members {
         Ok((Step::Remove(node), warnings))
     }
 
-    /// This replica's own [`crate::members`] task may do the removal first.
+    /// This replica's own [`crate::replica::members`] task may do the removal first.
     async fn wait_until_gone(&self, node: NodeId) -> Result<(), ApiError> {
         let start = Instant::now();
         loop {

@@ -44,8 +44,12 @@ use self::{
     snapshot::Snapshots, upgrade::Upgrades, webhooks::Webhooks, whatif::Forecaster, write::Writer,
 };
 use crate::{
-    Config, consensus::Consensus, credentials::CredentialState, leader::LeaderWatch, metrics::Metrics,
-    peers::PeerClients, reach::Checker, status::Statuses, traces::Traces, webhooks::Courier,
+    Config,
+    base::{consensus::Consensus, peers::PeerClients},
+    keys::credentials::CredentialState,
+    leader::LeaderWatch,
+    monitoring::{metrics::Metrics, reach::Checker, status::Statuses, webhooks::Courier},
+    replica::traces::Traces,
 };
 
 pub use alarms::AlarmRecorder;

@@ -9,7 +9,7 @@ use asterism_xapi::{ConnectedPool, PoolSessionState};
 
 use super::pool_vms;
 use crate::{
-    clock::Clock,
+    base::clock::Clock,
     leader::PoolHealth,
     pools::{hazards, preflight::item},
 };

@@ -11,7 +11,7 @@ use asterism_model::{
 use asterism_raft::View;
 
 use super::{AdminService, snapshot, webhooks::Webhooks};
-use crate::busy::run_blocking;
+use crate::base::busy::run_blocking;
 
 impl AdminService {
     pub(super) async fn preview(

@@ -7,8 +7,8 @@ use asterism_model::{Caller, Operation, Refusal, RequestId};
 use asterism_raft::{ProposeError, Proposed};
 
 use crate::{
-    consensus::{Consensus, DEADLINE, proposal_failure},
-    status::{
+    base::consensus::{Consensus, DEADLINE, proposal_failure},
+    monitoring::status::{
         Statuses,
         levels::{behind, highest},
     },

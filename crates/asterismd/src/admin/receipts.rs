@@ -15,7 +15,7 @@ use tokio::{
 };
 
 use super::progress::{ProgressTracker, pause_after};
-use crate::{counters::Counters, leader::LeaderWatch, traces::Trace};
+use crate::{base::counters::Counters, leader::LeaderWatch, replica::traces::Trace};
 
 /// How many changes may wait for the task.
 const QUEUE: usize = 256;

@@ -7,11 +7,13 @@ use tracing::info;
 
 use super::propose::Proposer;
 use crate::{
-    consensus::Consensus,
-    credentials::CredentialState,
+    base::consensus::Consensus,
+    keys::{
+        credentials::CredentialState,
+        secrets::{Keyring, SecretError},
+    },
+    monitoring::status::{MemberReport, Statuses},
     pools::no_cluster_key,
-    secrets::{Keyring, SecretError},
-    status::{MemberReport, Statuses},
 };
 
 /// How many secrets one log entry encrypts again. This is far below the size limit of an entry, and operators

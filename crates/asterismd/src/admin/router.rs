@@ -16,7 +16,7 @@ use tonic::{Code, ConnectError, Request, Response, Status, metadata::MetadataVal
 use super::{Answer, Streamed};
 use crate::{
     access::{caller, table::AnsweredBy},
-    peers::PeerClients,
+    base::peers::PeerClients,
 };
 
 /// How long a replaced leader may take to answer earlier requests, in case it is alive.

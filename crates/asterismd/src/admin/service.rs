@@ -8,7 +8,7 @@ use tonic::{Request, Streaming};
 use super::{AdminService, Answer, Streamed, read::Reader, router::Selector, snapshot, webhooks::Webhooks};
 use crate::{
     access::{self, caller},
-    busy::run_blocking,
+    base::busy::run_blocking,
 };
 
 type Pieces = Streaming<v1::SnapshotPiece>;

@@ -9,8 +9,8 @@ use tonic::{Request, Status, Streaming};
 
 use super::propose::Proposer;
 use crate::{
-    backups,
-    consensus::{Consensus, DEADLINE},
+    base::consensus::{Consensus, DEADLINE},
+    replica::backups,
 };
 
 /// Far larger than any state. A longer file is refused before it fills the memory.

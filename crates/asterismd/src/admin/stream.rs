@@ -46,7 +46,7 @@ mod tests {
     use asterism_api::{Failure, Reason};
     use tokio_stream::StreamExt as _;
 
-    use crate::busy::run_on_thread;
+    use crate::base::busy::run_on_thread;
 
     #[tokio::test]
     async fn a_measurement_that_panics_ends_its_stream_with_an_internal_error() {

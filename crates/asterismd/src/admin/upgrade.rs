@@ -6,9 +6,9 @@ use tracing::{info, warn};
 
 use super::propose::Proposer;
 use crate::{
-    bfd_secret,
-    consensus::Consensus,
-    status::{
+    base::consensus::Consensus,
+    keys::bfd_secret,
+    monitoring::status::{
         Statuses,
         levels::{behind, highest},
     },

@@ -10,10 +10,12 @@ use tokio::time::timeout;
 
 use super::propose::Proposer;
 use crate::{
-    consensus::DEADLINE,
-    live,
-    secrets::Secret,
-    webhooks::{Courier, Url},
+    base::consensus::DEADLINE,
+    keys::secrets::Secret,
+    monitoring::{
+        live,
+        webhooks::{Courier, Url},
+    },
 };
 
 pub struct Webhooks {

@@ -16,9 +16,9 @@ use asterism_raft::View;
 
 use super::read::Reader;
 use crate::{
-    consensus::{Consensus, Voters},
+    base::consensus::{Consensus, Voters},
     leader::LeaderWatch,
-    live,
+    monitoring::live,
 };
 
 /// The failures, with all names resolved.

@@ -34,8 +34,8 @@ use self::{
     values::{DurationText, at_least, directory, duration, parse},
 };
 use crate::{
-    credentials::{CredentialFiles, CredentialTexts, HostFiles},
-    logging::{LogConfig, LogFilter, LogFormat},
+    base::logging::{LogConfig, LogFilter, LogFormat},
+    keys::credentials::{CredentialFiles, CredentialTexts, HostFiles},
     pools::PoolAccess,
 };
 

@@ -18,11 +18,10 @@ use tracing::{Instrument, debug, info, info_span, warn};
 
 use super::{NoAnswer, SESSION_PANICKED};
 use crate::{
-    clock::Clock,
-    counters::Counters,
-    credentials::HostIdentity,
+    base::{clock::Clock, counters::Counters},
+    keys::credentials::HostIdentity,
     pools::{HostTrust, trust_of_host},
-    traces::Step,
+    replica::traces::Step,
 };
 
 /// How many orders may wait for one host. The reconciler has one in progress, and one more after it gave up

@@ -5,6 +5,7 @@
 //! task and reports back through one bounded queue. When the leadership ends, these tasks end too. Hosts
 //! refuse what was still in progress as soon as the next leader has claimed them.
 
+pub mod firewall;
 mod history;
 mod lanes;
 mod members;
@@ -38,14 +39,15 @@ pub use threads::LeaderThreads;
 pub use view::{LeaderView, LeaderWatch, LeadingView, PoolHealth};
 
 use crate::{
-    clock::Clock,
+    base::{clock::Clock, counters::Counters},
     config::FirewallConfig,
-    counters::Counters,
-    credentials::{CredentialState, Credentials},
-    firewall::Firewalls,
+    keys::{
+        credentials::{CredentialState, Credentials},
+        tunnel_keys::secrets_for,
+    },
+    leader::firewall::Firewalls,
     pools::PoolAccess,
-    traces::Traces,
-    tunnel_keys::secrets_for,
+    replica::traces::Traces,
 };
 use lanes::Lanes;
 use pools::PoolLanes;
@@ -117,7 +119,7 @@ pub async fn run(mut context: Context) {
 async fn lead(context: &mut Context) {
     let Some(epoch) = claim_epoch(context).await else { return };
     // The last leader may have failed just after it raised the level.
-    let missing = crate::bfd_secret::missing(&context.replica.read_stale().state);
+    let missing = crate::keys::bfd_secret::missing(&context.replica.read_stale().state);
     if let Some(operation) = missing
         && let Err(error) =
             context.replica.propose(operation, None, context.clock.wall(), PROPOSAL_DEADLINE).await

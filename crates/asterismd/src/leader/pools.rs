@@ -16,7 +16,7 @@ use tokio::{
 };
 use tracing::{Instrument, Span, debug, error, info, info_span, warn};
 
-use crate::{counters::Counters, pools::PoolAccess};
+use crate::{base::counters::Counters, pools::PoolAccess};
 
 /// The sessions of one leadership. Dropping this ends them all.
 pub struct PoolLanes {

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use tracing::debug;
 
 use super::{LeaderWatch, PROPOSAL_DEADLINE};
-use crate::clock::Clock;
+use crate::base::clock::Clock;
 
 /// The shortest time between two reports.
 const PAUSE: Duration = Duration::from_millis(20);

@@ -22,7 +22,7 @@ use super::{
     pools::{PoolLanes, PoolWatch},
     vms::VmHistory,
 };
-use crate::firewall::FirewallView;
+use crate::leader::firewall::FirewallView;
 
 /// The newest [`LeaderView`] of this replica.
 pub type LeaderWatch = watch::Receiver<Arc<LeaderView>>;

@@ -15,7 +15,7 @@ use asterism_planner::{
 use tracing::{info, warn};
 
 use super::LeadingView;
-use crate::clock::Clock;
+use crate::base::clock::Clock;
 
 /// The number of events that are kept.
 const MAX_EVENTS: usize = 1000;

@@ -24,7 +24,7 @@ use asterism_model::{
 };
 use asterism_xapi::{Trust, XapiConfig};
 
-use crate::{
+use crate::keys::{
     credentials::HostIdentity,
     secrets::{Keyring, Secret, SecretError},
 };

@@ -11,7 +11,11 @@ use asterism_raft::View;
 use tokio::sync::watch;
 
 use super::{read::Reader, write::Writer};
-use crate::{busy::run_blocking, consensus::Consensus, credentials::CredentialState, pools::PoolAccess};
+use crate::{
+    base::{busy::run_blocking, consensus::Consensus},
+    keys::credentials::CredentialState,
+    pools::PoolAccess,
+};
 
 /// Answers `ApplyConfiguration` on the leader.
 pub struct Configurator {

@@ -28,8 +28,8 @@ use crate::{
         },
         rotation::cluster_keys,
     },
+    keys::secrets::Secret,
     pools::{survey, trust_at_first},
-    secrets::Secret,
 };
 
 /// The transports of pools, with their labels.

@@ -15,15 +15,17 @@ use tracing::debug;
 
 use super::{rotation::cluster_keys, write::Writer};
 use crate::{
-    consensus::Consensus,
-    credentials::CredentialState,
+    base::consensus::Consensus,
+    keys::{
+        credentials::CredentialState,
+        secrets::{Secret, SecretError},
+    },
     leader::LeaderWatch,
     pools::{
         self, PoolAccess,
         preflight::{self, CheckInput, History},
         survey, survey_to_proto, trust_at_first, trust_to_keep,
     },
-    secrets::{Secret, SecretError},
 };
 
 /// Answers the calls that contact a pool's XAPI.

@@ -9,8 +9,8 @@ use asterism_model::{Caller, FeatureLevel, Name, Operation, SecretOwner, XapiAdd
 use tracing::warn;
 
 use crate::{
-    consensus::{Consensus, DEADLINE},
-    secrets::{Keyring, Secret},
+    base::consensus::{Consensus, DEADLINE},
+    keys::secrets::{Keyring, Secret},
 };
 
 /// The most characters of addresses in an entry of the audit trail.

@@ -15,7 +15,10 @@ use super::{
     measure::Moment,
     touched::{Touched, owners, records},
 };
-use crate::{firewall::Lack, leader::LeadingView, live};
+use crate::{
+    leader::{LeadingView, firewall::Lack},
+    monitoring::live,
+};
 
 /// How long a host may take until it counts as unreachable, if the first attempt has not even failed. A
 /// session to a host that answers is established within milliseconds.

@@ -15,7 +15,7 @@ use super::touched::{Touched, records};
 use crate::{
     admin::{pool_status::in_names, read::Reader},
     leader::LeadingView,
-    live,
+    monitoring::live,
 };
 
 /// What the leader knows at one time. The state is not older than `leading`.

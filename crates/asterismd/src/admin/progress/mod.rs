@@ -22,7 +22,10 @@ use super::{
     read::Reader,
     stream::{self, Sender},
 };
-use crate::{busy::run_on_thread, clock::Clock, leader::LeaderWatch};
+use crate::{
+    base::{busy::run_on_thread, clock::Clock},
+    leader::LeaderWatch,
+};
 
 /// How often a wait checks without news, since a host also becomes unreachable by time alone.
 const RECHECK: Duration = Duration::from_millis(500);

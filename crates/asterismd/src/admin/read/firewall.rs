@@ -12,7 +12,10 @@ use asterism_model::{
 use asterism_raft::View;
 
 use super::{Reader, require_leading};
-use crate::{busy::run_blocking, firewall::Lack, leader::LeadingView};
+use crate::{
+    base::busy::run_blocking,
+    leader::{LeadingView, firewall::Lack},
+};
 
 /// Refused connections in one answer.
 const MAX_LISTED: usize = 1000;

@@ -17,9 +17,9 @@ use asterism_raft::View;
 
 use super::{pool_status, pool_vms};
 use crate::{
-    clock::Clock,
+    base::clock::Clock,
     leader::{LeaderView, LeaderWatch, LeadingView},
-    live::{self, LinkKind},
+    monitoring::live::{self, LinkKind},
 };
 use vms::Inventory;
 

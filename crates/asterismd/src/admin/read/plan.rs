@@ -13,7 +13,7 @@ use asterism_planner::{Targets, plan, to_plan};
 use asterism_raft::View;
 
 use super::{Reader, explain::finding};
-use crate::live;
+use crate::monitoring::live;
 
 impl Reader {
     pub fn plan(&self, view: &View) -> v1::Plan {

@@ -10,7 +10,7 @@ use asterism_planner::{
 use asterism_raft::View;
 
 use super::{Reader, require_leading};
-use crate::{firewall, live};
+use crate::{leader::firewall, monitoring::live};
 
 /// The most problems in an answer: more than anybody reads, and within the size limit of a message.
 const MAX_PROBLEMS: usize = 1000;

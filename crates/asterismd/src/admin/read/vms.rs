@@ -16,7 +16,7 @@ use asterism_raft::View;
 use super::{Reader, require_leading};
 use crate::{
     leader::LeadingView,
-    live::{self, Meters},
+    monitoring::live::{self, Meters},
 };
 
 impl Reader {

@@ -15,7 +15,7 @@ use asterism_ovsdb::{
 use futures::future::join_all;
 
 use super::Writer;
-use crate::busy::run_blocking;
+use crate::base::busy::run_blocking;
 
 /// A host that is still off delays its addition by this time.
 const ANSWER: Duration = Duration::from_millis(500);

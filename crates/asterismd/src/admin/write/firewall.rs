@@ -5,7 +5,7 @@ use asterism_model::{NetworkState, Operation, OvsdbEndpoint, PrivateNetwork, Ref
 use asterism_planner::vms::admit_firewalls;
 
 use super::Writer;
-use crate::{admin::read::require_leading, firewall::CLIENT_ONLY};
+use crate::{admin::read::require_leading, leader::firewall::CLIENT_ONLY};
 
 impl Writer {
     /// Returns warnings about firewalls that reach a pool.

@@ -17,8 +17,12 @@ use tracing::info;
 
 use super::{propose::Proposer, read::Reader, receipts::Receipts};
 use crate::{
-    busy::run_blocking, consensus::Consensus, credentials::CredentialState, leader::LeaderWatch, live,
-    pools::PoolAccess, traces::Traces,
+    base::{busy::run_blocking, consensus::Consensus},
+    keys::credentials::CredentialState,
+    leader::LeaderWatch,
+    monitoring::live,
+    pools::PoolAccess,
+    replica::traces::Traces,
 };
 
 /// Commits changes on the leader.

@@ -5,7 +5,7 @@ use asterism_api::{ApiError, Reason, convert, v1};
 use asterism_model::{Caller, Operation, SealedSecret};
 
 use super::Writer;
-use crate::tunnel_keys;
+use crate::keys::tunnel_keys;
 
 impl Writer {
     /// The operation that creates the secret, if `operation` needs it and there is none.

@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep};
 use tracing::{debug, info};
 
 use super::{Context, LeaderWatch, LeadingView, PROPOSAL_DEADLINE};
-use crate::clock::Clock;
+use crate::base::clock::Clock;
 
 /// The precision of the recorded times, and the shortest time between two entries in the log.
 const INTERVAL: Duration = Duration::from_millis(500);

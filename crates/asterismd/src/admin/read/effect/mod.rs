@@ -21,7 +21,7 @@ use asterism_planner::{
 
 use self::moves::Moves;
 use super::{Reader, require_leading};
-use crate::{admin::pool_vms, busy::run_blocking, leader::LeadingView, pools::hazards};
+use crate::{admin::pool_vms, base::busy::run_blocking, leader::LeadingView, pools::hazards};
 
 impl Reader {
     /// The changes from `state` to `next` with their VMs, and a warning for each group of VMs that loses a

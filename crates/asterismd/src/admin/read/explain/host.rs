@@ -5,7 +5,7 @@ use asterism_model::{Host, LeftOut, NetworkState, PrivateNetwork, Uplinks, pool:
 use asterism_planner::{SessionEvidence, Targets, links::Fabric};
 
 use super::{Reader, finding, mesh, shared, statement, way_up};
-use crate::{admin::read::bfd, leader::LeadingView, live};
+use crate::{admin::read::bfd, leader::LeadingView, monitoring::live};
 
 impl Reader {
     pub(super) fn explain_host(&self, state: &NetworkState, host: &Host) -> Vec<v1::Finding> {

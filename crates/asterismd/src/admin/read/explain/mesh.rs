@@ -5,7 +5,7 @@ use asterism_model::{Host, Listing, NetworkState, PrivateNetwork, Shape, Topolog
 use asterism_planner::{links::Fabric, participants::Participants};
 
 use super::{Reader, finding, statement};
-use crate::{leader::LeadingView, live};
+use crate::{leader::LeadingView, monitoring::live};
 
 /// Whether the network is a mesh now, or will be one when it is first planned.
 pub(super) fn is_mesh(state: &NetworkState, network: &PrivateNetwork) -> bool {

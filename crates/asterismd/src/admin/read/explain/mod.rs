@@ -12,7 +12,7 @@ use asterism_planner::reconciler::Wait;
 use asterism_raft::View;
 
 use super::Reader;
-use crate::{leader::LeadingView, live};
+use crate::{leader::LeadingView, monitoring::live};
 
 /// When a center fails, each of its tunnels may have a wait.
 const MOST_WAITS: usize = 20;

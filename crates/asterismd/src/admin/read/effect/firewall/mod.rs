@@ -18,7 +18,7 @@ use futures::future::join_all;
 use super::{Index, warning_about};
 use crate::{
     admin::read::{Reader, firewall::Recorded, require_leading},
-    busy::run_blocking,
+    base::busy::run_blocking,
     leader::LeadingView,
 };
 

@@ -1,0 +1,6 @@
+//! The commands beside running a replica, and the checks before a start.
+
+pub mod dev;
+pub mod recover;
+pub mod setup;
+pub mod startup;

@@ -1,0 +1,171 @@
+//! Posts the events of alarms to webhooks (ADR 54). Each webhook has a task, and nothing waits for it.
+//!
+//! The leader posts what the state lists, and then records that. Any replica posts its own lack of a quorum.
+
+mod message;
+mod own_alarm;
+mod post;
+
+use std::{collections::BTreeMap, time::Duration};
+
+use asterism_api::{convert, v1};
+use asterism_model::{
+    Backoff, Name, Operation, SecretOwner,
+    alarms::{Delivery, Receiver, Webhook},
+};
+use tokio::{
+    sync::watch,
+    task::{AbortHandle, JoinSet},
+    time::sleep,
+};
+use tracing::{debug, warn};
+
+pub use post::Url;
+
+use crate::{
+    base::consensus::Consensus,
+    keys::{credentials::CredentialState, secrets::Keyring},
+    leader::LeaderWatch,
+    monitoring::status::isolation::Isolation,
+};
+use message::{MAX_EVENTS, Message};
+use own_alarm::OwnAlarm;
+
+/// The shortest time between two messages. Chat services accept about one in a second.
+const PACE: Duration = Duration::from_secs(1);
+const RETRY: Backoff = Backoff { first: PACE, longest: Duration::from_secs(60) };
+/// So many failures in a row raise an alarm.
+const FAILING: u32 = 3;
+
+#[derive(Clone)]
+pub struct Courier {
+    pub consensus: Consensus,
+    pub credentials: watch::Receiver<CredentialState>,
+    pub view: LeaderWatch,
+    pub isolation: watch::Receiver<Isolation>,
+}
+
+impl Courier {
+    /// A new URL gets a new task, which does not wait for the old one's retry.
+    pub async fn run(self) {
+        let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::<Name, (Receiver, AbortHandle)>::new());
+        loop {
+            sleep(PACE).await;
+            while tasks.try_join_next().is_some() {}
+            let state = self.consensus.state();
+            running.retain(|name, (receiver, task)| {
+                let is_wanted = state.webhooks().get(name).is_some_and(|it| it.receiver == *receiver);
+                if !is_wanted {
+                    task.abort();
+                }
+                is_wanted && !task.is_finished()
+            });
+            for (name, webhook) in state.webhooks() {
+                let start = || (webhook.receiver.clone(), tasks.spawn(self.clone().serve(name.clone())));
+                running.entry(name.clone()).or_insert_with(start);
+            }
+        }
+    }
+
+    pub async fn test(&self, receiver: &Receiver) -> Result<(), String> {
+        let text = format!("test from controller {}", self.consensus.node.0);
+        let event = v1::Event {
+            at_ms: self.consensus.clock.wall().0,
+            kind: "test".into(),
+            text,
+            ..Default::default()
+        };
+        self.send(receiver, vec![event], 0).await
+    }
+
+    pub fn keys(&self) -> Result<Keyring, String> {
+        let keys = self.credentials.borrow().credentials.keys.clone();
+        keys.ok_or_else(|| {
+            "a webhook's URL needs the cluster key: set `[secrets] key` on every controller".into()
+        })
+    }
+
+    pub fn url(&self, receiver: &Receiver) -> Result<Url, String> {
+        let url = self.keys()?.open(SecretOwner::Webhook, &receiver.secret);
+        Url::parse(&url.map_err(|error| format!("its URL can't be decrypted: {error}"))?)
+    }
+
+    async fn serve(self, name: Name) {
+        let Consensus { node, clock, .. } = &self.consensus;
+        let (mut own, mut accepted, mut failures) = (OwnAlarm::new(*node), None, 0_u32);
+        loop {
+            let Some(webhook) = self.consensus.state().webhooks().get(&name).cloned() else { return };
+            if self.consensus.status().member(*node).is_some() {
+                own.follow(*self.isolation.borrow(), clock);
+            }
+            let result = if own.unsent.is_empty() {
+                self.deliver(&name, &webhook, &mut accepted).await
+            } else {
+                self.send(&webhook.receiver, own.unsent.clone(), 0).await.map(|()| own.unsent.clear())
+            };
+            failures = if result.is_ok() { 0 } else { failures.saturating_add(1) };
+            if let (Err(error), 1) = (&result, failures) {
+                warn!(webhook = %name, error, "a webhook fails; retrying");
+            }
+            if let (FAILING.., None, Some(epoch)) = (failures, &webhook.error, self.epoch()) {
+                let through = webhook.delivered + 1;
+                self.record(Delivery {
+                    epoch,
+                    webhook: name.clone(),
+                    through,
+                    missed: 0,
+                    error: result.err(),
+                })
+                .await;
+            }
+            sleep(RETRY.pause(failures, 0)).await;
+        }
+    }
+
+    /// `accepted` is the last message that the receiver took. It is not posted again while the log fails.
+    async fn deliver(
+        &self,
+        name: &Name,
+        webhook: &Webhook,
+        accepted: &mut Option<Delivery>,
+    ) -> Result<(), String> {
+        let Some(epoch) = self.epoch() else { return Ok(()) };
+        if accepted.as_ref().is_none_or(|it| it.through <= webhook.delivered) {
+            let state = self.consensus.state();
+            let events = Vec::from_iter(
+                state.alarms().pending_for(webhook).take(MAX_EVENTS).map(|it| convert::observation(it)),
+            );
+            let Some(through) = events.last().map(|event| event.sequence) else { return Ok(()) };
+            self.send(&webhook.receiver, events, webhook.missed).await?;
+            *accepted =
+                Some(Delivery { epoch, webhook: name.clone(), through, missed: webhook.missed, error: None });
+        }
+        if let Some(delivery) = accepted.clone() {
+            self.record(Delivery { epoch, ..delivery }).await;
+        }
+        Ok(())
+    }
+
+    async fn record(&self, delivery: Delivery) {
+        if let Err(error) = self.consensus.propose(Operation::RecordDelivery(delivery)).await {
+            debug!(%error, "delivery not recorded yet");
+        }
+    }
+
+    /// `None` unless this replica leads a majority.
+    fn epoch(&self) -> Option<u64> {
+        self.isolation.borrow().until?;
+        Some(self.view.borrow().leading.as_ref()?.epoch)
+    }
+
+    async fn send(&self, receiver: &Receiver, events: Vec<v1::Event>, missed: u64) -> Result<(), String> {
+        let cluster = self.consensus.state().cluster().map(|it| it.name.to_string()).unwrap_or_default();
+        let message = Message { cluster, controller: self.consensus.node.0, events, missed };
+        let (kind, body) = if receiver.is_text {
+            ("text/plain; charset=utf-8", message.text())
+        } else {
+            ("application/json", message.json())
+        };
+        self.url(receiver)?.post(kind, body).await
+    }
+}

@@ -1,0 +1,148 @@
+//! One HTTP request to a webhook. No error contains a part of the URL or of the answer's body.
+
+use std::{pin::Pin, time::Duration};
+
+use asterism_model::chain;
+use hyper::{
+    Request, Uri,
+    client::conn::http1,
+    header::{CONTENT_TYPE, HOST, USER_AGENT},
+};
+use hyper_util::rt::TokioIo;
+use openssl::{
+    error::ErrorStack,
+    ssl::{Ssl, SslConnector, SslMethod, SslVersion},
+    x509::X509VerifyResult,
+};
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    net::TcpStream,
+    time::timeout,
+};
+use tokio_openssl::SslStream;
+
+use crate::{base::busy::run_blocking, keys::secrets::Secret};
+
+const DEADLINE: Duration = Duration::from_secs(10);
+const MAX_URL: usize = 2048;
+
+/// It is a secret, so it has no `Debug`.
+pub struct Url {
+    is_tls: bool,
+    authority: String,
+    host: String,
+    port: u16,
+    path: String,
+}
+
+impl Url {
+    pub fn parse(url: &Secret) -> Result<Self, String> {
+        Self::split(url.expose().trim()).ok_or_else(|| {
+            format!(
+                "expected `https://HOST[:PORT]/PATH` or `http://...`, in at most {MAX_URL} ASCII characters, without \
+                spaces, `#` and a user name"
+            )
+        })
+    }
+
+    fn split(text: &str) -> Option<Self> {
+        let uri: Uri = Some(text)
+            .filter(|it| it.len() <= MAX_URL && it.is_ascii() && !it.contains('#'))?
+            .parse()
+            .ok()?;
+        let (is_tls, default_port) = match uri.scheme_str()? {
+            "https" => (true, 443),
+            "http" => (false, 80),
+            _ => return None,
+        };
+        let (authority, host) = (uri.authority()?.as_str(), uri.host().filter(|host| !host.is_empty())?);
+        let port = match authority.strip_prefix(host)? {
+            "" => default_port,
+            rest => rest.strip_prefix(':')?.parse().ok().filter(|port| *port > 0)?,
+        };
+        let path = uri.query().map_or_else(|| uri.path().into(), |query| format!("{}?{query}", uri.path()));
+        Some(Self {
+            is_tls,
+            authority: authority.into(),
+            host: host.trim_matches(['[', ']']).into(),
+            port,
+            path,
+        })
+    }
+
+    pub fn server(&self) -> String {
+        format!("{}://{}", if self.is_tls { "https" } else { "http" }, self.authority)
+    }
+
+    /// Succeeds on a status of 2xx. A redirect is not followed.
+    pub async fn post(&self, content_type: &str, body: String) -> Result<(), String> {
+        let request = Request::post(&self.path)
+            .header(HOST, &self.authority)
+            .header(CONTENT_TYPE, content_type)
+            .header(USER_AGENT, concat!("asterismd/", env!("CARGO_PKG_VERSION")))
+            .body(body)
+            .map_err(|error| chain(&error))?;
+        timeout(DEADLINE, self.send(request)).await.map_err(|_| format!("no answer within {DEADLINE:?}"))?
+    }
+
+    async fn send(&self, request: Request<String>) -> Result<(), String> {
+        let stream = TcpStream::connect((self.host.as_str(), self.port)).await;
+        let stream = stream.map_err(|error| format!("no connection: {error}"))?;
+        if !self.is_tls {
+            return exchange(stream, request).await;
+        }
+        let stream = run_blocking(|| self.session()).and_then(|session| SslStream::new(session, stream));
+        let mut stream = stream.map_err(|error| chain(&error))?;
+        if let Err(error) = Pin::new(&mut stream).connect().await {
+            return Err(match stream.ssl().verify_result() {
+                X509VerifyResult::OK => format!("the TLS handshake failed: {error}"),
+                untrusted => format!("its certificate is not trusted: {untrusted}"),
+            });
+        }
+        exchange(stream, request).await
+    }
+
+    /// Reads the system's CAs, and requires the host's name.
+    fn session(&self) -> Result<Ssl, ErrorStack> {
+        let mut builder = SslConnector::builder(SslMethod::tls_client())?;
+        builder.set_min_proto_version(Some(SslVersion::TLS1_2))?;
+        builder.build().configure()?.into_ssl(&self.host)
+    }
+}
+
+async fn exchange(
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    request: Request<String>,
+) -> Result<(), String> {
+    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(|it| chain(&it))?;
+    // An error of the connection also reaches the request.
+    let driving = async {
+        drop(connection.await);
+        std::future::pending().await
+    };
+    let response = tokio::select! {
+        response = sender.send_request(request) => response,
+        never = driving => never,
+    };
+    let status = response.map_err(|error| chain(&error))?.status();
+    if status.is_success() { Ok(()) } else { Err(format!("it answers {status}")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_url_is_taken_as_written_or_refused() {
+        let parts = |text: &str| Url::split(text).map(|it| format!("{} {} {}", it.host, it.port, it.path));
+        assert_eq!(parts("https://chat.example/a/b?c=d").unwrap(), "chat.example 443 /a/b?c=d");
+        assert_eq!(parts("http://[::1]:8080?a").unwrap(), "::1 8080 /?a");
+        let long = format!("http://a/{}", "b".repeat(MAX_URL));
+        let authorities =
+            ["", ":80", "a:", "a:0", "a:65536", "a@a", "a:1@a", "a b"].map(|it| format!("http://{it}/"));
+        for text in authorities.iter().map(String::as_str).chain(["", "a/b", "ftp://a", "http://a/#b", &long])
+        {
+            assert_eq!(parts(text), None, "{text}");
+        }
+    }
+}

@@ -11,6 +11,7 @@
 pub mod broadcast;
 pub mod fabric;
 pub mod host;
+pub mod layers;
 pub mod leader;
 pub mod model;
 #[cfg(feature = "generators")]

@@ -6,5 +6,6 @@ mod access;
 mod cluster_config;
 mod corpus;
 mod daemon;
+mod layers;
 mod members;
 mod pools;

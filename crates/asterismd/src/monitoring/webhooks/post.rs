@@ -1,6 +1,6 @@
 //! One HTTP request to a webhook. No error contains a part of the URL or of the answer's body.
 
-use std::{pin::Pin, time::Duration};
+use std::{num::NonZeroU16, pin::Pin, time::Duration};
 
 use asterism_model::chain;
 use hyper::{
@@ -8,7 +8,7 @@ use hyper::{
     client::conn::http1,
     header::{CONTENT_TYPE, HOST, USER_AGENT},
 };
-use hyper_util::rt::TokioIo;
+use hyper_util::{client::legacy::connect::HttpConnector, rt::TokioIo};
 use openssl::{
     error::ErrorStack,
     ssl::{Ssl, SslConnector, SslMethod, SslVersion},
@@ -16,10 +16,10 @@ use openssl::{
 };
 use tokio::{
     io::{AsyncRead, AsyncWrite},
-    net::TcpStream,
     time::timeout,
 };
 use tokio_openssl::SslStream;
+use tower::ServiceExt as _;
 
 use crate::{base::busy::run_blocking, keys::secrets::Secret};
 
@@ -31,7 +31,7 @@ pub struct Url {
     is_tls: bool,
     authority: String,
     host: String,
-    port: u16,
+    uri: Uri,
     path: String,
 }
 
@@ -50,23 +50,23 @@ impl Url {
             .filter(|it| it.len() <= MAX_URL && it.is_ascii() && !it.contains('#'))?
             .parse()
             .ok()?;
-        let (is_tls, default_port) = match uri.scheme_str()? {
-            "https" => (true, 443),
-            "http" => (false, 80),
+        let is_tls = match uri.scheme_str()? {
+            "https" => true,
+            "http" => false,
             _ => return None,
         };
         let (authority, host) = (uri.authority()?.as_str(), uri.host().filter(|host| !host.is_empty())?);
-        let port = match authority.strip_prefix(host)? {
-            "" => default_port,
-            rest => rest.strip_prefix(':')?.parse().ok().filter(|port| *port > 0)?,
-        };
+        let port = authority.strip_prefix(host)?;
+        if !port.is_empty() {
+            port.strip_prefix(':')?.parse::<NonZeroU16>().ok()?;
+        }
         let path = uri.query().map_or_else(|| uri.path().into(), |query| format!("{}?{query}", uri.path()));
         Some(Self {
             is_tls,
             authority: authority.into(),
             host: host.trim_matches(['[', ']']).into(),
-            port,
             path,
+            uri,
         })
     }
 
@@ -86,8 +86,12 @@ impl Url {
     }
 
     async fn send(&self, request: Request<String>) -> Result<(), String> {
-        let stream = TcpStream::connect((self.host.as_str(), self.port)).await;
-        let stream = stream.map_err(|error| format!("no connection: {error}"))?;
+        // It tries IPv6 and IPv4 side by side, and shares the time among the addresses of each.
+        let mut connector = HttpConnector::new();
+        connector.enforce_http(false);
+        connector.set_connect_timeout(Some(DEADLINE));
+        let stream = connector.oneshot(self.uri.clone()).await;
+        let stream = stream.map_err(|error| format!("no connection: {}", chain(&error)))?.into_inner();
         if !self.is_tls {
             return exchange(stream, request).await;
         }
@@ -134,9 +138,10 @@ mod tests {
 
     #[test]
     fn a_url_is_taken_as_written_or_refused() {
-        let parts = |text: &str| Url::split(text).map(|it| format!("{} {} {}", it.host, it.port, it.path));
-        assert_eq!(parts("https://chat.example/a/b?c=d").unwrap(), "chat.example 443 /a/b?c=d");
-        assert_eq!(parts("http://[::1]:8080?a").unwrap(), "::1 8080 /?a");
+        let parts =
+            |text: &str| Url::split(text).map(|it| format!("{} {} {}", it.host, it.authority, it.path));
+        assert_eq!(parts("https://chat.example/a/b?c=d").unwrap(), "chat.example chat.example /a/b?c=d");
+        assert_eq!(parts("http://[::1]:8080?a").unwrap(), "::1 [::1]:8080 /?a");
         let long = format!("http://a/{}", "b".repeat(MAX_URL));
         let authorities =
             ["", ":80", "a:", "a:0", "a:65536", "a@a", "a:1@a", "a b"].map(|it| format!("http://{it}/"));

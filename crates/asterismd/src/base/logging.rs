@@ -88,12 +88,12 @@ impl LogFilter {
 /// Filters of earlier releases name these modules without their folder.
 const FOLDERS: [(&str, &[&str]); 7] = [
     ("access", &["listener"]),
-    ("base", &["clock", "consensus", "ending", "notify", "peers", "tasks"]),
-    ("commands", &["dev", "recover", "setup", "startup"]),
-    ("keys", &["credentials", "secrets"]),
+    ("base", &["ending", "notify", "tasks"]),
+    ("commands", &["startup"]),
+    ("keys", &["credentials"]),
     ("leader", &["firewall"]),
-    ("monitoring", &["agreement", "alarms", "metrics", "reach", "status", "webhooks"]),
-    ("replica", &["addresses", "backups", "members", "timekeeping", "traces", "vitals"]),
+    ("monitoring", &["agreement", "metrics", "reach", "webhooks"]),
+    ("replica", &["addresses", "backups", "members", "timekeeping", "traces"]),
 ];
 
 fn current_path(part: &str) -> String {

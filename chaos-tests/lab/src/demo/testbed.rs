@@ -132,17 +132,15 @@ impl Testbed {
             .promise(writes.is_empty(), || format!("unexpected writes: {writes:?}")))
     }
 
-    /// Counts the expected row changes, including MAC flushes, and describes the unexpected ones.
+    /// Counts the expected row changes, and describes the unexpected ones.
     pub(super) fn rows_since(
         &self,
         before: &Baseline,
         had_to: impl Fn(HostName) -> bool,
     ) -> Result<(usize, Vec<String>)> {
         let diffs = self.lab.rows_changed_since(&before.rows)?;
-        let (needed, needless): (Vec<_>, Vec<_>) = diffs
-            .iter()
-            .flat_map(RowDiff::with_host)
-            .partition(|(host, row)| had_to(*host) || row.only_forgets());
+        let (needed, needless): (Vec<_>, Vec<_>) =
+            diffs.iter().flat_map(RowDiff::with_host).partition(|(host, _)| had_to(*host));
         Ok((needed.len(), needless.iter().map(|(host, row)| format!("{host}: {row}")).collect()))
     }
 }

@@ -95,14 +95,17 @@ impl Lab {
         rows.collect()
     }
 
-    /// Row changes on each host since `before`, excluding fences. Skips new and stopped hosts.
+    /// Row changes on each host since `before`, without fences and flushes. Skips new and stopped hosts.
     ///
     /// # Errors
     /// When a host does not answer.
     pub fn rows_changed_since(&self, before: &AllRows) -> Result<Vec<RowDiff>> {
         let after = self.rows()?;
         let pairs = after.iter().filter_map(|(name, after)| Some((before.get(name)?, after)));
-        Ok(pairs.map(|(old, new)| old.diff(new).without_fence()).filter(|diff| !diff.is_empty()).collect())
+        Ok(pairs
+            .map(|(old, new)| old.diff(new).without_fence().without_flushes())
+            .filter(|diff| !diff.is_empty())
+            .collect())
     }
 
     /// The transaction logs of all running hosts.
@@ -111,6 +114,20 @@ impl Lab {
     /// When a database file cannot be read.
     pub fn journals(&self) -> Result<BTreeMap<HostName, Journal>> {
         self.running_hosts().map(|host| Ok((host.name(), host.journal()?))).collect()
+    }
+
+    /// Waits until the leader has stopped writing. It flushes a network for the last time 1.15 s after a path
+    /// has changed.
+    ///
+    /// # Errors
+    /// When the writes go on, or a database file cannot be read.
+    pub fn wait_until_unwritten(&self, deadline: Duration) -> Result<()> {
+        until("no host is written", deadline, || {
+            let before = self.journals()?;
+            crate::wait::pause(Duration::from_millis(1250));
+            let writes = self.writes_since(&before)?;
+            if writes.is_empty() { Ok(()) } else { Err(format!("{writes:?}")) }
+        })
     }
 
     /// Transactions since `before`, excluding the switch's own and leaders' claims. Skips hosts whose

@@ -39,11 +39,6 @@ pub struct RowDiff {
 }
 
 impl RowDiff {
-    /// Whether all changes are MAC flushes, which leave the configuration as it was.
-    pub fn only_flushes(&self) -> bool {
-        self.rows.iter().all(RowChange::only_forgets)
-    }
-
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
@@ -63,15 +58,23 @@ impl RowDiff {
         self.rows.retain(|row| !row.differs_only_in("Open_vSwitch", "external_ids", CLAIM_KEYS));
         self
     }
+
+    /// Drops the MAC flushes, which all hosts of a network get when a path changes.
+    #[must_use]
+    pub fn without_flushes(mut self) -> Self {
+        self.rows.retain_mut(|row| {
+            let Change::Changed(columns) = &mut row.change else { return true };
+            columns.retain(|(column, before, after)| {
+                column != "other_config"
+                    || without(FORGETTING_KEYS, before) != without(FORGETTING_KEYS, after)
+            });
+            !columns.is_empty()
+        });
+        self
+    }
 }
 
 impl RowChange {
-    /// Whether the change only flushes the MACs learned on a port. Any host may need that when another
-    /// returns.
-    pub fn only_forgets(&self) -> bool {
-        self.differs_only_in("Port", "other_config", FORGETTING_KEYS)
-    }
-
     /// Whether only these keys of a map column differ.
     fn differs_only_in(&self, table: &str, column: &str, keys: &[&str]) -> bool {
         let Change::Changed(columns) = &self.change else { return false };
@@ -204,7 +207,7 @@ mod tests {
             snapshot(&[("Port", "p", json!({"other_config": ["map", config], "tag": tag}))])
         };
         let before = port(json!([["lacp-fallback-ab", "true"]]), 1);
-        let forgets = |after: &RowSnapshot| before.diff(after).rows.iter().all(RowChange::only_forgets);
+        let forgets = |after: &RowSnapshot| before.diff(after).without_flushes().is_empty();
         let forgetting = json!([["lacp-fallback-ab", "true"], ["qinq-ethtype", "802.1q"]]);
         assert!(forgets(&port(forgetting.clone(), 1)));
         assert!(!forgets(&port(forgetting, 2)));

@@ -61,10 +61,8 @@ impl Measured {
 /// The database writes during an event.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Writes {
-    /// Rows that differ, as text.
+    /// Rows that differ in more than a MAC flush, as text.
     pub(super) rows: Vec<(HostName, String)>,
-    /// The hosts on which a row differs in more than a MAC flush.
-    pub(super) reconfigured: Vec<HostName>,
     /// Transactions of others than the switch, as text.
     pub(super) transactions: Vec<(HostName, String)>,
 }
@@ -111,9 +109,8 @@ pub(super) fn judge(
         let is_loss = match promise {
             Promise::Gap { .. } | Promise::Settled { .. } | Promise::Lost { .. } => true,
             // The leader must flush ports after a switch without CPU time has lost BFD packets.
-            Promise::NoRows => writes.reconfigured.is_empty(),
-            Promise::RowsOnlyOf(places) => writes.reconfigured.iter().all(|host| concerned(places, *host)),
-            Promise::BroadcastsOnce | Promise::NoLoop => false,
+            Promise::NoRows => writes.rows.is_empty(),
+            Promise::RowsOnlyOf(_) | Promise::BroadcastsOnce | Promise::NoLoop => false,
         };
         is_loss && seen.control_lost > 0
     };
@@ -174,8 +171,8 @@ mod tests {
     fn a_busy_machine_excuses_a_flush_but_no_duplicate_and_no_wrong_row() {
         let busy = Measured { control_lost: 1, answered_twice: 1, ..Measured::default() };
         let host = HostName::new(3, 1);
-        let flush = Writes { rows: vec![(host, String::new())], ..Writes::default() };
-        let wrong = Writes { reconfigured: vec![host], ..flush.clone() };
+        let flush = Writes { transactions: vec![(host, String::new())], ..Writes::default() };
+        let wrong = Writes { rows: flush.transactions.clone(), ..flush.clone() };
         assert_eq!(judge(Promise::BroadcastsOnce, &busy, &flush).len(), 1);
         for promise in [Promise::NoRows, Promise::RowsOnlyOf(Vec::new())] {
             assert_eq!([&flush, &wrong].map(|writes| judge(promise.clone(), &busy, writes).len()), [0, 1]);

@@ -9,7 +9,7 @@ use std::{
 use nix::time::{ClockId, clock_gettime};
 
 use super::{
-    ast::{HostVerb, Measure, Place, Scenario, Verb},
+    ast::{HostVerb, Measure, Place, Promise, Scenario, Verb},
     broadcasters::Broadcasters,
     outcome::{Measured, Writes, judge},
     testbed::{TIMEOUT, Testbed},
@@ -141,6 +141,9 @@ impl Run<'_> {
     }
 
     fn observe(&mut self, measure: &Measure, monitors: &mut Monitors) -> Result<Measured> {
+        if measure.promises.contains(&Promise::NoRows) {
+            self.testbed.lab.wait_until_unwritten(TIMEOUT)?;
+        }
         self.testbed.look()?;
         let roles_before = self.testbed.roles.clone();
         let before = Baseline::look(&self.testbed)?;
@@ -260,8 +263,7 @@ impl Baseline {
         let rows = diffs.iter().flat_map(RowDiff::with_host).map(|(host, row)| (host, row.to_string()));
         let written = lab.writes_since(&self.journals)?;
         let transactions = written.iter().map(|(host, entry)| (*host, entry.to_string())).collect();
-        let reconfigured = diffs.iter().filter(|diff| !diff.only_flushes()).map(|diff| diff.host).collect();
-        Ok(Writes { rows: rows.collect(), reconfigured, transactions })
+        Ok(Writes { rows: rows.collect(), transactions })
     }
 
     fn switch_percent(&self, testbed: &Testbed, took: Duration) -> f64 {

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use asterism_lab::probe::ProbePlan;
-use asterism_lab::{Cidr, Host, HostName, Lab, Result, Tool, VmSpec, wait};
+use asterism_lab::{Cidr, Host, HostName, Lab, Result, Tool, Underlay, VmSpec, wait};
 
 use super::stage::{self, CALM, PATIENCE, TICK, end_to_end};
 
@@ -36,6 +36,37 @@ fn a_silent_vm_is_reached_after_its_switch_restarts_with_another_uplink() {
         let probe = lab.probe(&ProbePlan::new().pair(&asking, &silent, TICK))?;
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
         Ok(())
+    });
+}
+
+/// With two bridges, the one with the tunnels keeps the address of a VM that has left, and its bond announces
+/// it. The leader can't flush that host, but sees its tunnel return.
+#[test]
+fn a_silent_vm_is_reached_after_its_former_host_returns_without_management() {
+    end_to_end!(|| {
+        let mut lab = stage::cluster(1, 4)?;
+        lab.create_network(NETWORK, &[1], &["--tunnels", "shared", "--wait", "verified"])?;
+        let [center, standby, former] = roles(&lab)?;
+        let other = lab.leaves(NETWORK)?.into_iter().find(|leaf| *leaf != former).expect("a second leaf");
+        stage::add_vms(&mut lab, NETWORK, &[standby, former])?;
+        let [asking, silent] = [standby, former].map(|host| format!("{NETWORK}-{}", host.flat()));
+        lab.pin_neighbours(NETWORK)?;
+        stage::Before::look(&lab)?;
+        lab.wait_for_ping(&asking, &silent, PATIENCE)?;
+
+        Underlay::BOTH.into_iter().try_for_each(|underlay| lab.cut(former, underlay))?;
+        lab.move_vm(&silent, other)?;
+        lab.kill_host(center)?;
+        wait::until("the standby is elected", PATIENCE, || {
+            let root = lab.root(NETWORK)?;
+            if root == standby { Ok(()) } else { Err(root.to_string()) }
+        })?;
+        lab.wait_until_unwritten(PATIENCE)?;
+        lab.restore(former, Underlay::Transport)?;
+        let trunk = lab.host(former)?.vsctl().trunk_of(lab.network(NETWORK)?.id)?.expect("shared tunnels");
+        wait_for_uplink(&lab, trunk, former, standby, "up")?;
+        lab.wait_until_unwritten(PATIENCE)?;
+        lab.wait_for_ping(&asking, &silent, 3 * CALM)
     });
 }
 

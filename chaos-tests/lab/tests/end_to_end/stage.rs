@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use asterism_lab::probe::{Flow, Mark, OUTAGE, Probe, ProbePlan};
-use asterism_lab::rows::{Journal, RowDiff};
+use asterism_lab::rows::Journal;
 use asterism_lab::sandbox::cannot_run;
 use asterism_lab::{
     AllRows, BridgeRef, Cidr, Fence, Host, HostName, Lab, LabError, Result, Tool, Vm, VmSpec, wait,
@@ -141,19 +141,11 @@ pub(crate) struct Before {
 }
 
 impl Before {
-    /// Waits until the leader has stopped writing. It makes switches clear addresses shortly after the last
-    /// tunnel of a network has come up, and it ends a detour after a pause that is longer than [`CALM`].
+    /// Waits until the leader has ended all detours, and stopped writing.
     pub(crate) fn look(lab: &Lab) -> Result<Self> {
         lab.wait_until_all_steered()?;
-        let look = || -> Result<_> {
-            let before = Self { journals: lab.journals()?, rows: lab.rows()?, fences: lab.fences()? };
-            std::thread::sleep(CALM);
-            Ok((lab.writes_since(&before.journals)?, before))
-        };
-        wait::until("no host is written", PATIENCE, || match look()? {
-            (writes, before) if writes.is_empty() => Ok(before),
-            (writes, _) => Err(format!("{writes:?}")),
-        })
+        lab.wait_until_unwritten(PATIENCE)?;
+        Ok(Self { journals: lab.journals()?, rows: lab.rows()?, fences: lab.fences()? })
     }
 
     /// Asserts that every write since came from the leader of that time or a later one. On a busy machine,
@@ -170,12 +162,12 @@ impl Before {
     /// configuration as it was are a [`LabError::Loss`]: the leader must flush ports after lost BFD packets.
     pub(crate) fn assert_untouched(&self, lab: &Lab) -> Result<()> {
         let (diffs, writes) = (lab.rows_changed_since(&self.rows)?, lab.writes_since(&self.journals)?);
-        assert!(diffs.iter().all(RowDiff::only_flushes), "{diffs:?}");
+        assert!(diffs.is_empty(), "{diffs:?}");
         self.assert_fences_kept(lab)?;
-        if diffs.is_empty() && writes.is_empty() {
+        if writes.is_empty() {
             return Ok(());
         }
-        Err(LabError::Loss { what: format!("unexpected writes: {writes:?} {diffs:?}") })
+        Err(LabError::Loss { what: format!("unexpected writes: {writes:?}") })
     }
 
     /// Both [`Self::assert_untouched`] and [`assert_nothing_lost`]. Neither's excuse hides the other's

@@ -194,7 +194,7 @@ fn exclusive_toolstack_restarts_and_master_changes_lose_no_packet() {
         xapi.restart_toolstack("h1");
         wait::until("the leader restores what the start has cleared", PATIENCE, || {
             let changed = lab.rows_changed_since(&rows)?;
-            if changed.iter().all(|it| it.only_flushes()) { Ok(()) } else { Err(format!("{changed:?}")) }
+            if changed.is_empty() { Ok(()) } else { Err(format!("{changed:?}")) }
         })?;
         wait_until_calm()?;
         let before = Before::look(&lab)?;

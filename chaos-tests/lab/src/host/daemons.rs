@@ -18,8 +18,8 @@ use crate::{
 /// Time for a daemon to start, with a margin for a busy machine.
 const START_DEADLINE: Duration = Duration::from_secs(30);
 
-/// Limits how long a switch learns MACs from flow statistics that predate a change. HOSTS.md recommends
-/// this value for every host.
+/// Limits how long a switch learns MACs from flow statistics that predate a change. `host prepare` sets
+/// this value. Nothing does in an XCP-ng pool, whose hosts keep the default of 500 ms.
 const REVALIDATOR_MS: u32 = 100;
 
 /// Forwards as the default rule does, but keeps the cached flows of tunnels apart from all others.
@@ -84,9 +84,14 @@ impl Host {
         let counter = self.vsctl().run_without_switch("init -- get Open_vSwitch . next_cfg")?;
         let counter = counter.trim().parse::<i64>().unwrap_or(0) + 1;
         let version = switch_version()?;
+        let revalidator = match self.listen {
+            OvsdbListen::Tcp | OvsdbListen::Tls(_) => {
+                format!("other_config:max-revalidator={REVALIDATOR_MS}")
+            }
+            OvsdbListen::ConfiguredByPool(_) => String::new(),
+        };
         self.vsctl().run_without_switch(&format!(
-            "set Open_vSwitch . external_ids:system-id={} ovs_version={version} next_cfg={counter} \
-             other_config:max-revalidator={REVALIDATOR_MS} \
+            "set Open_vSwitch . external_ids:system-id={} ovs_version={version} next_cfg={counter} {revalidator} \
              -- --may-exist add-br {TRANSPORT_BRIDGE} \
              -- set Bridge {TRANSPORT_BRIDGE} datapath_type=netdev other_config:hwaddr={mac} \
              -- --may-exist add-port {TRANSPORT_BRIDGE} eth0",

@@ -11,35 +11,28 @@ use asterism_lab::{LabError, Result, end_to_end, files};
 /// Probes cause most of the switches' load. The promised gaps are multiples of this interval.
 const PROBE_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Declares a test for each scenario file, and the list of them all.
+/// Declares the tests, and the list of their files. The files of one test share a laboratory.
 macro_rules! scenarios {
-    ($($test:ident: $file:literal,)+) => {
-        const RUN_HERE: &[&str] = &[$($file),+];
+    ($($test:ident: $($file:literal)+,)+) => {
+        const RUN_HERE: &[&str] = &[$($($file),+),+];
         $(
             #[test]
             fn $test() {
-                end_to_end!(|| holds($file));
+                end_to_end!(|| hold(&[$($file),+]));
             }
         )+
     };
 }
 
 scenarios! {
-    a_star_center_dies_without_controllers: "center-dies",
-    the_root_dies_without_controllers: "root-dies",
-    root_and_star_center_die_without_controllers: "root-and-center-die",
-    standbys_die: "standby-dies",
-    a_leaf_uses_the_standby_when_its_path_is_cut: "leaf-path",
+    a_leafs_path_fails_and_a_star_center_dies_without_controllers: "leaf-path" "center-dies",
+    standbys_and_the_root_die_without_controllers: "standby-dies" "root-dies",
+    a_dead_star_center_and_a_dead_root_are_replaced_and_return: "center-replaced" "root-replaced",
+    root_and_star_center_die_with_and_without_controllers: "both-replaced" "root-and-center-die",
     hosts_return_from_detours: "detour",
-    a_dead_star_center_is_replaced_and_returns: "center-replaced",
-    a_dead_root_is_replaced_and_returns: "root-replaced",
-    root_and_star_center_are_replaced_and_return: "both-replaced",
-    centers_are_drained_and_undrained: "drain",
-    star_centers_are_moved: "move-center",
-    the_pool_center_is_moved: "move-pool-center",
+    centers_are_drained_and_moved: "drain" "move-pool-center" "move-center",
     centers_are_moved_among_few_hosts: "few-hosts",
-    resilience_is_switched: "resilience",
-    single_stars_are_repaired_by_controllers: "single-dies",
+    resilience_is_switched_and_single_stars_are_repaired: "resilience" "single-dies",
     a_management_outage_moves_nothing: "management-cut",
     a_gre_network_recovers: "gre",
     a_geneve_network_recovers: "geneve",
@@ -59,9 +52,10 @@ fn every_scenario_is_run_by_a_test_or_by_the_benchmark_alone() {
     }
 }
 
-/// Runs a scenario, inside of the sandbox.
-fn holds(name: &str) -> Result<()> {
-    let mut scenario = read(name)?;
+/// Runs scenarios one after the other, inside of the sandbox.
+fn hold(names: &[&str]) -> Result<()> {
+    let scenarios = names.iter().map(|name| read(name)).collect::<Result<Vec<_>>>()?;
+    let mut scenario = scenarios.into_iter().reduce(Scenario::then).unwrap();
     // No scenario involves a follower, and heartbeats would compete with the switches.
     scenario.size.controllers = 1;
     let options = RunOptions { probe_interval: Some(PROBE_INTERVAL), ..RunOptions::default() };
@@ -70,7 +64,7 @@ fn holds(name: &str) -> Result<()> {
         .iter()
         .flat_map(|seen| seen.broken.iter().map(|broken| format!("{}: {broken}", seen.title)))
         .collect();
-    assert!(broken.is_empty(), "{name}: {}", broken.join("\n"));
+    assert!(broken.is_empty(), "{}: {}", scenario.name, broken.join("\n"));
     match seen.iter().find(|seen| !seen.not_measured.is_empty()) {
         Some(seen) => Err(LabError::Busy { what: seen.not_measured.join("; "), lost: seen.control_lost }),
         None => Ok(()),

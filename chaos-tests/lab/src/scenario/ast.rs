@@ -11,13 +11,25 @@ use crate::{address::HostName, fabric::Underlay};
 pub struct Scenario {
     /// The file name without its extension.
     pub name: String,
-    /// Whether the scenario is too slow or too large for `make test`.
+    /// Whether the scenario is too slow or too large for `make test-lab`.
     pub is_bench_only: bool,
     pub size: LabSize,
     pub steps: Vec<Step>,
 }
 
 impl Scenario {
+    /// Continues with another scenario in the same laboratory and network, after all faults are repaired.
+    ///
+    /// # Panics
+    /// If the two begin differently.
+    #[must_use]
+    pub fn then(mut self, mut next: Self) -> Self {
+        assert_eq!((self.size, &self.steps[0].verb), (next.size, &next.steps[0].verb), "{}", next.name);
+        next.steps[0].verb = Verb::Restore;
+        self.steps.extend(next.steps);
+        Self { name: format!("{}+{}", self.name, next.name), ..self }
+    }
+
     /// The measured events, in order.
     pub fn measures(&self) -> impl Iterator<Item = &Measure> {
         self.steps
@@ -76,6 +88,8 @@ pub enum Verb {
     /// Waits until live hosts hold all roles, no move is in progress and all tunnels between live hosts are
     /// up.
     WaitSettled,
+    /// Revives and undrains all hosts, and restarts the controllers, which then remember no earlier fault.
+    Restore,
     Measure(Measure),
 }
 

@@ -77,8 +77,8 @@ struct Run<'a> {
 struct Monitors {
     probe: Probe,
     broadcasters: Broadcasters,
-    /// Number of broadcast rounds that earlier events have counted.
-    counted: usize,
+    /// Number of broadcast rounds that earlier events have counted; `None` before the first event.
+    counted: Option<usize>,
 }
 
 /// The state before an event.
@@ -130,9 +130,6 @@ impl Run<'_> {
             Some(monitors) => monitors,
             None => Monitors::start(&self.testbed.lab, self.options)?,
         };
-        if self.measured.is_empty() {
-            monitors.counted = monitors.broadcasters.tally().calls();
-        }
         let seen = self.observe(measure, &mut monitors)?;
         self.monitors = Some(monitors);
         progress(&super::table::sentence(&seen));
@@ -141,6 +138,7 @@ impl Run<'_> {
     }
 
     fn observe(&mut self, measure: &Measure, monitors: &mut Monitors) -> Result<Measured> {
+        let first = monitors.counted.unwrap_or_else(|| monitors.broadcasters.tally().calls());
         if measure.promises.contains(&Promise::NoRows) {
             self.testbed.lab.wait_until_unwritten(TIMEOUT)?;
         }
@@ -173,8 +171,8 @@ impl Run<'_> {
         let (stalls, took) = (monitors.broadcasters.take_stalls(), start.elapsed());
         let calls = monitors.broadcasters.tally();
         let vms = vms_of(&self.testbed.lab, &before.living);
-        let received = calls.since(monitors.counted, |vm| vms.contains(vm));
-        let first = std::mem::replace(&mut monitors.counted, calls.calls());
+        let received = calls.since(first, |vm| vms.contains(vm));
+        monitors.counted = Some(calls.calls());
         let unexplained = calls.apart_from(&drains(&self.testbed.lab)?).since(first, |vm| vms.contains(vm));
 
         let writes = before.writes(&self.testbed.lab)?;
@@ -245,8 +243,7 @@ impl Monitors {
         let (probe, broadcasters) = (lab.probe(&plan)?, Broadcasters::start(lab.vms())?);
         // Ignore losses while the switches learn the VMs' MACs, and hosts that are already dead.
         probe.wait_until_calm(probe.mark(), CALM / 4, TIMEOUT, lab.live_pairs())?;
-        let counted = broadcasters.tally().calls();
-        Ok(Self { probe, broadcasters, counted })
+        Ok(Self { probe, broadcasters, counted: None })
     }
 }
 

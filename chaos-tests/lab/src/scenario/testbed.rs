@@ -141,6 +141,7 @@ impl Testbed {
                 wait::pause(if self.is_long { *long } else { *short });
                 Ok(())
             }
+            Verb::Restore => self.restore(),
             Verb::WaitSettled => self.wait_settled(),
             Verb::Measure(measure) => Err(LabError::Invalid {
                 what: format!("measure {:?} is nested in another measure", measure.title),
@@ -200,6 +201,20 @@ impl Testbed {
         }
         self.controllers_run = power == Power::Start;
         Ok(())
+    }
+
+    fn restore(&mut self) -> Result<()> {
+        if self.controllers_run {
+            self.power(Power::Stop)?;
+        }
+        for host in &BTreeSet::from_iter(self.lab.host_names()) - &self.living() {
+            self.lab.revive_host(host)?;
+        }
+        self.power(Power::Start)?;
+        for host in std::mem::take(&mut self.drained) {
+            self.ask(&["host", "undrain", &host.to_string()])?;
+        }
+        self.wait_settled()
     }
 
     fn grow(&mut self, pool: u8, hosts: u8) -> Result<()> {

@@ -6,7 +6,10 @@ use asterism_chaos::{
     process::{Breakage, Options, Outcome, Planned, RunReport, disk::Disk, run},
     sim::Rng,
 };
-use asterism_lab::{LabError, end_to_end, in_sandbox, sandbox::cannot_run};
+use asterism_lab::{
+    LabError, end_to_end, in_sandbox,
+    sandbox::{self, cannot_run},
+};
 use asterism_raft::parts::{SnapshotDisk as _, SnapshotFiles};
 
 /// Few enough faults that every plan contains them all. `make chaos` covers the others.
@@ -104,6 +107,9 @@ fn run_and_check(name: &str, options: &Options, plan: Option<Vec<Planned>>) -> R
     // The summary of a test run shows only this line.
     let broken = Vec::from_iter(run_report.promises.iter().filter_map(|promise| promise.broken.first()));
     assert!(broken.is_empty(), "{broken:?}; logs and databases are in {}", keep.display());
+    if run_report.was_too_busy() {
+        sandbox::end_without_verdict();
+    }
     Ok(run_report)
 }
 

@@ -31,7 +31,7 @@ fn round_trips(lab: &Lab) -> Result<Vec<u128>> {
     let probe = probe(lab)?;
     wait::until("100 answers", SOON, || {
         let answers = probe.late_answers(Duration::ZERO);
-        let mut times: Vec<_> = answers.iter().map(|(_, took)| took.as_millis()).collect();
+        let mut times: Vec<_> = answers.iter().map(|answer| answer.took.as_millis()).collect();
         times.sort_unstable();
         if times.len() >= 100 { Ok(times) } else { Err(format!("{times:?}")) }
     })

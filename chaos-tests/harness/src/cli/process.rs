@@ -9,12 +9,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, anyhow};
+use anyhow::{Context as _, anyhow, ensure};
 use asterism_chaos::{
     batch::fresh_seed,
     process::{self, Breakage, Options, Planned, RunReport, nemesis},
 };
-use asterism_lab::sandbox;
+use asterism_lab::{probe::NOT_MEASURED, sandbox};
 use clap::Args;
 
 /// Logs, configurations and databases in a run's directory.
@@ -126,8 +126,7 @@ pub fn replay(arguments: &ReplayArguments) -> anyhow::Result<bool> {
 /// Prints a run's results.
 pub fn report(arguments: &ReportArguments) -> anyhow::Result<bool> {
     let run_report = RunReport::read(&arguments.run)?;
-    print(&run_report, &arguments.run)?;
-    Ok(run_report.has_kept_all())
+    print_verdict(&run_report, &arguments.run)
 }
 
 /// Runs in a child process and reads the report.
@@ -149,12 +148,14 @@ fn run_here(options: &Options, plan: Option<Vec<Planned>>, dir: &Path) -> anyhow
     let run_report = process::run(options, plan, &dir.join(LABORATORY), &mut say)
         .map_err(|error| anyhow!("{}; see {}", error.chain(), dir.display()))?;
     run_report.write(dir)?;
-    print(&run_report, dir)?;
-    Ok(run_report.has_kept_all())
+    print_verdict(&run_report, dir)
 }
 
-fn print(run_report: &RunReport, dir: &Path) -> io::Result<()> {
-    writeln!(io::stdout(), "{run_report}\nfiles: {}", dir.display())
+/// Whether all promises were kept. A run without a verdict is an error.
+fn print_verdict(run_report: &RunReport, dir: &Path) -> anyhow::Result<bool> {
+    writeln!(io::stdout(), "{run_report}\nfiles: {}", dir.display())?;
+    ensure!(!run_report.was_too_busy(), NOT_MEASURED);
+    Ok(run_report.has_kept_all())
 }
 
 fn run_many(arguments: &RunArguments, time: Duration) -> anyhow::Result<bool> {
@@ -167,6 +168,7 @@ fn run_many(arguments: &RunArguments, time: Duration) -> anyhow::Result<bool> {
         }
         runs += 1;
         match run_apart(&arguments.options(seed), &arguments.out) {
+            Ok(run_report) if run_report.was_too_busy() => failed.push(format!("{seed} ({NOT_MEASURED})")),
             Ok(run_report) if run_report.has_kept_all() => {
                 // Keep the report. Databases are needed only to debug a failure.
                 let files = arguments.out.join(format!("seed-{seed}")).join(LABORATORY);

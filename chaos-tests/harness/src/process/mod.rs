@@ -192,7 +192,10 @@ impl Monitors {
         let (forbidden, enforced) = firewall::enforce(lab, &world.options)?;
         let machines = || lab.office().into_iter().chain(lab.vms().filter(|vm| !firewall::is_denied(vm)));
         let probe = lab.probe(
-            &ProbePlan::new().batched().all_pairs(machines(), Duration::from_millis(PROBE_INTERVAL_MS)),
+            &ProbePlan::new()
+                .batched()
+                .with_control()
+                .all_pairs(machines(), Duration::from_millis(PROBE_INTERVAL_MS)),
         )?;
         let broadcasters = Broadcasters::start(machines())?;
         probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, |_| true)?;

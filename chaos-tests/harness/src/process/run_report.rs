@@ -16,6 +16,8 @@ use super::{
 const FILE: &str = "run.json";
 /// Number of violations that are printed for a promise.
 const SHOWN: usize = 3;
+/// If stalls excuse more of a run, it says nothing about gaps.
+const MOST_EXCUSED_PERCENT: u64 = 10;
 
 /// One run. Times are milliseconds since the laboratory was ready.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -137,6 +139,17 @@ impl RunReport {
         self.promises.iter().all(|promise| promise.broken.is_empty())
     }
 
+    /// The share of the run in which a gap passed only because of a stall, rounded up.
+    pub fn excused_percent(&self) -> u64 {
+        let excused_ms = self.timeline.as_ref().map_or(0, Timeline::excused_ms);
+        (100 * excused_ms).div_ceil(self.ended_ms.saturating_sub(self.faults_from_ms).max(1))
+    }
+
+    /// Whether the run has no verdict: it broke no promise, but only with too many excuses.
+    pub fn was_too_busy(&self) -> bool {
+        self.has_kept_all() && self.excused_percent() > MOST_EXCUSED_PERCENT
+    }
+
     /// Number of terms with a leader.
     pub fn elections(&self) -> usize {
         let terms = self.sightings.iter().filter(|it| it.role == "leader").map(|it| it.term);
@@ -169,6 +182,8 @@ impl fmt::Display for RunReport {
              fault",
             self.elections()
         )?;
+        let excused = self.excused_percent();
+        writeln!(f, "stalls excuse {excused} % of the run; a verdict allows {MOST_EXCUSED_PERCENT} %")?;
         write!(f, "again: {}", self.options)
     }
 }

@@ -72,6 +72,15 @@ pub struct Gap {
     pub length: Duration,
 }
 
+/// An answer that took long.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LateAnswer {
+    /// `None` for the control pair.
+    pub flow: Option<Flow>,
+    pub arrived: Instant,
+    pub took: Duration,
+}
+
 /// Which VMs probe which, and how often.
 #[derive(Clone, Debug, Default)]
 pub struct ProbePlan {
@@ -274,11 +283,25 @@ impl Probe {
         logs.iter().filter(|log| !log.is_control).flat_map(of).collect()
     }
 
-    /// The arrival and the round-trip time of each answer that took at least `least`.
-    pub fn late_answers(&self, least: Duration) -> Vec<(Instant, Duration)> {
-        let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
-        let late = logs.iter().flat_map(FlowLog::round_trips).filter(|(_, took)| *took >= least);
-        late.map(|(sent, took)| (self.start + sent + took, took)).collect()
+    /// The answers that took at least `least`, and the gaps of the control pair, whose late answers count
+    /// as lost.
+    pub fn late_answers(&self, least: Duration) -> Vec<LateAnswer> {
+        let mut late = Vec::new();
+        for log in self.logs.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+            let waits = if log.is_control {
+                log.gaps((Duration::ZERO, self.start.elapsed()), Duration::ZERO)
+            } else {
+                log.round_trips().filter(|(_, took)| *took >= least).collect()
+            };
+            late.extend(waits.into_iter().map(|(sent, took)| {
+                LateAnswer {
+                    flow: (!log.is_control).then(|| log.flow.clone()),
+                    arrived: self.start + sent + took,
+                    took,
+                }
+            }));
+        }
+        late
     }
 
     /// Waits until the selected flows have been loss-free for `calm` after `since`. Returns the time from

@@ -30,6 +30,8 @@ pub struct JournalEntry {
     pub fence: Option<Fence>,
     /// When it began or ended the drain of an existing tunnel, if it did.
     pub drained_at: Option<SystemTime>,
+    /// When it let an existing tunnel miss more than three BFD packets, if it did.
+    pub slowed_at: Option<SystemTime>,
     fence_only: bool,
 }
 
@@ -124,12 +126,15 @@ fn entry(record: &Map<String, Value>, others: &mut Vec<Value>) -> JournalEntry {
     }
     let comment = record.get("_comment").and_then(Value::as_str).map(str::to_owned);
     fence_only &= !written.is_empty();
-    JournalEntry { comment, written, fence: fence(record), drained_at: drained_at(record), fence_only }
+    let drained_at = bfd_changed_at(record, |pair| pair[0] == "cpath_down");
+    let slowed_at = bfd_changed_at(record, |pair| pair[0] == "mult" && pair[1] != "3");
+    JournalEntry { comment, written, fence: fence(record), drained_at, slowed_at, fence_only }
 }
 
-fn drained_at(record: &Map<String, Value>) -> Option<SystemTime> {
+/// The time of the record, if it writes such a key and value to the `bfd` column of an existing tunnel.
+fn bfd_changed_at(record: &Map<String, Value>, is_meant: fn(&&Value) -> bool) -> Option<SystemTime> {
     let existing = record.get("Interface")?.as_object()?.values().filter(|row| row["name"].is_null());
-    existing.filter_map(|row| row["bfd"][1].as_array()).flatten().find(|pair| pair[0] == "cpath_down")?;
+    existing.filter_map(|row| row["bfd"][1].as_array()).flatten().find(is_meant)?;
     Some(SystemTime::UNIX_EPOCH + Duration::from_millis(record.get("_date")?.as_u64()?))
 }
 

@@ -40,7 +40,7 @@ pub use error::SandboxError;
 pub use open_vswitch::OPEN_VSWITCH;
 pub(crate) use open_vswitch::path as open_vswitch_path;
 pub use preflight::{Finding, check};
-pub use testing::{can_run, cannot_run, fail, programs_are_built, run_isolated};
+pub use testing::{can_run, cannot_run, end_without_verdict, fail, programs_are_built, run_isolated};
 
 /// Which of the three processes this one is; unset in the one that the user started.
 const STAGE: &str = "ASTERISM_LAB_STAGE";

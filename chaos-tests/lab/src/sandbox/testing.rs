@@ -80,6 +80,11 @@ fn print_logs() {
 pub fn fail(error: &LabError) -> ! {
     assert!(matches!(error, LabError::Busy { .. }), "{}", error.chain());
     eprintln!("{error}");
+    end_without_verdict()
+}
+
+/// Ends the inner half of a test on a machine that was too busy. The outer half repeats it.
+pub fn end_without_verdict() -> ! {
     std::process::exit(NOT_MEASURED_CODE.into())
 }
 

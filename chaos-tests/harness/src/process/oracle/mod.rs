@@ -19,7 +19,7 @@ use std::{
 
 use asterism_lab::{
     AllRows, Result,
-    probe::{Gap, Leak},
+    probe::{Gap, LateAnswer, Leak},
     scenario::Tally,
 };
 
@@ -49,8 +49,8 @@ pub(super) struct Evidence<'a> {
     pub calls: Tally,
     /// The end and the length of each scheduling stall of a monitor.
     pub stalls: Vec<(Instant, Duration)>,
-    /// The arrival and the round-trip time of each probe that a switch has delayed.
-    pub late_answers: Vec<(Instant, Duration)>,
+    /// The probes that a switch has delayed.
+    pub late_answers: Vec<LateAnswer>,
     /// Between the first fault and the last healing.
     pub faults_ms: (u64, u64),
 }

@@ -60,8 +60,7 @@ mod tests {
             faults: vec![Fault { effect, from_ms, until_ms: 30_000 }],
             gaps: vec![Gap { pair, hosts, is_main: true, is_bystander: false, from_ms, until_ms: 40_000 }],
             verdicts: verdicts.into(),
-            leaks: Vec::new(),
-            opened: Vec::new(),
+            ..Timeline::default()
         };
         timeline.judge_verdicts().iter().map(|violation| violation.at_ms).collect()
     }

@@ -1,10 +1,10 @@
 //! Gaps, faults, stalls and leaders are observed in different places. This module puts them on one timeline.
 
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use asterism_lab::{OFFICE, Result, probe};
 
-use super::{Effect, Fault, Gap, Timeline};
+use super::{Effect, Fault, Gap, Stalled, Timeline};
 use crate::process::{
     firewall,
     nemesis::gateway_pool,
@@ -22,7 +22,8 @@ const IN_FLIGHT_MS: u64 = 300;
 /// When the log of a switch can't be read.
 pub(in crate::process) fn timeline(world: &World, evidence: &Evidence<'_>) -> Result<Timeline> {
     let mut faults = world.record.faults();
-    faults.extend(stalls(world, evidence, &faults)?);
+    faults.extend(evidence.stalls.iter().map(|(end, length)| stall(world.record.ms_at(*end), ms(*length))));
+    let stalls = stalls(world, evidence, &faults)?;
     faults.extend(without_leader(world, evidence.faults_ms.0));
     faults.sort_by_key(|fault| fault.from_ms);
 
@@ -31,7 +32,7 @@ pub(in crate::process) fn timeline(world: &World, evidence: &Evidence<'_>) -> Re
         let from_ms = evidence.probed_from_ms + ms(gap.after);
         let is_bystander = gap.from.starts_with(BYSTANDER);
         Ok(Gap {
-            pair: format!("{} - {}", gap.from, gap.to),
+            pair: pair_name(&gap.from, &gap.to),
             hosts: vms.map(|name| Ok(world.lab.vm(name)?.host())).collect::<Result<_>>()?,
             is_main: !gap.from.starts_with(OTHER) && !is_bystander,
             is_bystander,
@@ -47,7 +48,19 @@ pub(in crate::process) fn timeline(world: &World, evidence: &Evidence<'_>) -> Re
     let leaks = leaks(world, &evidence.leaks)?;
     let opened = if firewall::fails_open(&world.options) { world.restarts.clone() } else { Vec::new() };
     let hosts_per_pool = world.options.hosts;
-    Ok(Timeline { hosts_per_pool, gateway_pool, is_main_shared, faults, gaps, verdicts, leaks, opened })
+    let slowed_from_ms = slowed_from_ms(world)?;
+    Ok(Timeline {
+        hosts_per_pool,
+        gateway_pool,
+        is_main_shared,
+        faults,
+        gaps,
+        verdicts,
+        leaks,
+        opened,
+        stalls,
+        slowed_from_ms,
+    })
 }
 
 /// Joins the successive arrivals of each pair.
@@ -71,19 +84,25 @@ fn leaks(world: &World, arrivals: &[probe::Leak]) -> Result<Vec<Gap>> {
     Ok(leaks)
 }
 
-/// Merges what the monitor, the switches' logs and late probes show. A frozen host is no stall.
-fn stalls(world: &World, evidence: &Evidence<'_>, faults: &[Fault]) -> Result<Vec<Fault>> {
+/// What the switches' logs and late probes show. Our own writes can stall a switch too, so a stall counts only
+/// if the control pair or a monitor was late at the same time. A frozen host is no stall.
+fn stalls(world: &World, evidence: &Evidence<'_>, faults: &[Fault]) -> Result<Vec<(Stalled, Fault)>> {
     let mut stalls = Vec::new();
+    let mut busy = Vec::from_iter(faults.iter().copied().filter(|fault| fault.effect == Effect::Stall));
     for delay in delays::read(world)? {
         let stall = stall(delay.until_ms, delay.length_ms);
         let mut outages = faults.iter().filter(|fault| fault.effect == Effect::HostDown(delay.host));
         if !outages.any(|outage| outage.overlaps(stall.from_ms, stall.until_ms)) {
-            stalls.push(stall);
+            stalls.push((Stalled::Switch(delay.host), stall));
         }
     }
     // Only a probe shows that the forwarding thread of a switch has waited.
-    for (end, length) in &evidence.late_answers {
-        let stall = stall(world.record.ms_at(*end), ms(*length));
+    for answer in &evidence.late_answers {
+        let stall = stall(world.record.ms_at(answer.arrived), ms(answer.took));
+        let Some(flow) = &answer.flow else {
+            busy.push(stall);
+            continue;
+        };
         // A link between sites delays probes too, also those inside a pool that take a detour over it.
         let mut links = faults.iter().filter(|fault| fault.effect == Effect::SiteTransport);
         if links.any(|link| stall.overlaps(link.from_ms, link.until_ms + IN_FLIGHT_MS)) {
@@ -91,19 +110,23 @@ fn stalls(world: &World, evidence: &Evidence<'_>, faults: &[Fault]) -> Result<Ve
         }
         let mut outages = faults.iter().filter(|fault| matches!(fault.effect, Effect::HostDown(_)));
         if !outages.any(|outage| stall.overlaps(outage.until_ms.saturating_sub(STEP_MS), outage.until_ms)) {
-            stalls.push(stall);
+            stalls.push((Stalled::Pair(pair_name(&flow.from, &flow.to)), stall));
         }
     }
-    stalls.extend(evidence.stalls.iter().map(|(end, length)| stall(world.record.ms_at(*end), ms(*length))));
-    stalls.sort_by_key(|stall| stall.from_ms);
-    stalls.dedup_by(|next, last| {
-        let overlaps = next.from_ms < last.until_ms;
-        if overlaps {
-            last.until_ms = last.until_ms.max(next.until_ms);
-        }
-        overlaps
-    });
+    stalls.retain(|(_, stall)| busy.iter().any(|busy| busy.overlaps(stall.from_ms, stall.until_ms)));
     Ok(stalls)
+}
+
+/// When a host's database first got a greater BFD multiplier.
+fn slowed_from_ms(world: &World) -> Result<u64> {
+    let journals = world.lab.journals()?;
+    let first = journals.values().flat_map(|it| it.entries()).filter_map(|entry| entry.slowed_at).min();
+    let unix_time = first.and_then(|at| at.duration_since(UNIX_EPOCH).ok());
+    Ok(unix_time.map_or(world.record.now_ms(), |time| ms(time).saturating_sub(world.record.began_unix_ms)))
+}
+
+fn pair_name(from: &str, to: &str) -> String {
+    format!("{from} - {to}")
 }
 
 fn without_leader(world: &World, from_ms: u64) -> Vec<Fault> {

@@ -41,13 +41,10 @@ mod tests {
         let (pair, hosts) = ("a -> b".into(), vec![OWN, OWN]);
         Timeline {
             hosts_per_pool: 3,
-            gateway_pool: None,
-            is_main_shared: false,
             faults: vec![Fault { effect: Effect::HostDown(OWN), from_ms: 10_000, until_ms: 11_000 }],
-            gaps: Vec::new(),
-            verdicts: Vec::new(),
             leaks: vec![Gap { pair, hosts, is_main: true, is_bystander: false, from_ms, until_ms }],
             opened: vec![(OWN, 10_000)],
+            ..Timeline::default()
         }
     }
 

@@ -7,6 +7,7 @@
 
 mod collect;
 mod leaks;
+mod stalls;
 #[cfg(test)]
 mod tests;
 mod timeline;
@@ -16,7 +17,7 @@ use asterism_lab::HostName;
 use crate::process::{Silence, Violation};
 
 pub(in crate::process) use collect::timeline;
-pub use timeline::{Effect, Fault, Gap, Timeline, Verdict};
+pub use timeline::{Effect, Fault, Gap, Stalled, Timeline, Verdict};
 
 /// Each end of a gap is known to one probe interval.
 const PRECISION_MS: u64 = 2 * crate::process::PROBE_INTERVAL_MS;
@@ -28,10 +29,9 @@ const FAILOVER_MS: u64 = 500;
 const GATEWAY_FAILOVER_MS: u64 = 700;
 /// The probes of a VLAN fail, and root and standby exchange roles.
 const VLAN_FAILOVER_MS: u64 = 3_000;
-/// A probe of a VLAN counts this long after its return. From its third failure in a row, that doubles.
-const PROBE_RETURN_MS: u64 = 3_500;
-/// A probe that has worked this long begins a new row of failures.
-const PROBE_STABLE_MS: u64 = 10_000;
+/// The same after the VLAN has failed three times at other hosts, within the second of these times.
+const FLAPPING_VLAN_FAILOVER_MS: u64 = 34_000;
+const FLAPPING_WINDOW_MS: u64 = 60_000;
 /// On a link between pools that has lost packets, BFD waits for up to 30 packets instead of 3.
 const LOSSY_LINK_MS: u64 = 2_700;
 /// A BFD session goes down, and comes up again with one packet a second.
@@ -87,11 +87,12 @@ struct Case<'a> {
     has_standbys: bool,
     /// Whether a third host can tell which of two has lost the VLAN.
     has_witness: bool,
+    slowed_from_ms: u64,
 }
 
 impl<'a> Case<'a> {
     fn new(timeline: &Timeline, gap: &'a Gap) -> Self {
-        let mut faults = timeline.faults.clone();
+        let mut faults = timeline.faults_of(gap);
         faults.retain(|fault| fault.from_ms <= gap.until_ms);
         if gap.is_main || gap.is_bystander {
             faults.retain(|fault| !fault.effect.converts());
@@ -112,6 +113,7 @@ impl<'a> Case<'a> {
             gateway_pool,
             has_standbys: timeline.hosts_per_pool > 1,
             has_witness: timeline.hosts_per_pool > 2,
+            slowed_from_ms: timeline.slowed_from_ms,
         }
     }
 
@@ -165,8 +167,10 @@ impl<'a> Case<'a> {
             Effect::VlanBroken(_) if self.gap.is_with_vlan() && !self.has_witness => {
                 (self.recovered_at(fault), "the VLAN fails between its only two hosts")
             }
-            Effect::VlanBroken(host) if self.gap.is_with_vlan() && self.witnessed_at(host, start) > start => {
-                let due = self.postponed(start, self.witnessed_at(host, start) + VLAN_FAILOVER_MS, fault);
+            Effect::VlanBroken(host)
+                if self.gap.is_with_vlan() && self.has_flapped_elsewhere(host, start) =>
+            {
+                let due = with_leader(FLAPPING_VLAN_FAILOVER_MS);
                 let promise = "the VLAN fails after it has flapped at other hosts";
                 let own = Limit { until_ms: due.min(self.recovered_at(fault)), promise };
                 return Some(own.max(self.failover(fault, start)));
@@ -193,25 +197,19 @@ impl<'a> Case<'a> {
         Some(Limit { until_ms, promise })
     }
 
-    /// When the probes between the other hosts count against this one, if they have flapped before `start`.
-    fn witnessed_at(&self, host: HostName, start: u64) -> u64 {
-        let fails_them = |fault: &&Fault| {
+    fn has_flapped_elsewhere(&self, host: HostName, start: u64) -> bool {
+        let is_elsewhere = |fault: &&Fault| {
             fault.effect == Effect::VlanGone
                 || matches!(fault.effect, Effect::VlanBroken(other) | Effect::LinkDown(other) | Effect::HostDown(other)
                     if other != host && other.pool == host.pool)
         };
-        let (mut failures, mut up_at) = (0_u32, 0);
-        for fault in self.faults.iter().filter(|fault| fault.from_ms <= start).filter(fails_them) {
-            failures = if fault.from_ms < up_at + PROBE_STABLE_MS { failures + 1 } else { 1 };
-            up_at = up_at.max(fault.until_ms + BFD_RESTART_MS);
-        }
-        if failures < 3 { 0 } else { up_at + (PROBE_RETURN_MS << (failures - 2).min(3)) }
+        let recent =
+            self.faults.iter().filter(|it| it.overlaps(start.saturating_sub(FLAPPING_WINDOW_MS), start));
+        recent.filter(is_elsewhere).count() >= 3
     }
 
-    /// The machine on the VLAN counts as part of the gateway's pool.
     fn is_between_pools(&self) -> bool {
-        let pool = |end: usize| self.gap.hosts.get(end).map(|host| host.pool).or(self.gateway_pool);
-        pool(0) != pool(1)
+        self.gap.pool(self.gateway_pool).is_none()
     }
 
     /// The limit for traffic that passed through a failed host or path at `start`.
@@ -227,8 +225,9 @@ impl<'a> Case<'a> {
         let others: Vec<&Fault> =
             others.filter(affects_standby).filter(|other| start <= self.recovered_at(other)).collect();
         let mut earlier = self.faults.iter().filter(|other| other.from_ms <= start);
-        let may_be_lossy =
-            self.is_between_pools() && earlier.any(|other| other.effect == Effect::SiteTransport);
+        let may_be_lossy = self.is_between_pools()
+            && self.slowed_from_ms <= start + FAILOVER_MS
+            && earlier.any(|other| other.effect == Effect::SiteTransport);
         let late_ms = if may_be_lossy { LOSSY_LINK_MS } else { 0 };
         let is_over = start > failure.until_ms + BFD_RESTART_MS;
         if is_over || self.has_standbys && others.is_empty() {

@@ -22,16 +22,7 @@ fn with_gap(faults: Faults, hosts: &[HostName], is_main: bool, gateway_pool: Opt
         from_ms: 20_000,
         until_ms: 80_000,
     };
-    Timeline {
-        hosts_per_pool: 3,
-        gateway_pool,
-        is_main_shared: false,
-        faults,
-        gaps: vec![gap],
-        verdicts: Vec::new(),
-        leaks: Vec::new(),
-        opened: Vec::new(),
-    }
+    Timeline { hosts_per_pool: 3, gateway_pool, faults, gaps: vec![gap], ..Timeline::default() }
 }
 
 fn limit(faults: Faults) -> u64 {
@@ -61,7 +52,6 @@ fn trouble_between_sites_excuses_only_gaps_between_pools() {
     let from_vlan = |host| with_gap(&[apart], &[host], true, Some(2)).judge().0[0].limit_ms;
     assert_eq!([inside(&[apart]), from_vlan(PEER), inside(&[apart, ROOT_DIES])], [250, 250, 500]);
     assert_eq!([limit(&[apart]), from_vlan(OWN)], [18_500; 2]);
-    assert_eq!(limit(&[(SiteTransport, 1_000, 2_000), ROOT_DIES]), 3_200);
 }
 
 #[test]
@@ -94,6 +84,25 @@ fn a_stall_excuses_only_its_own_time_and_a_restart_of_bfd() {
 }
 
 #[test]
+fn a_stall_excuses_only_the_pairs_that_it_touches_and_the_excess_is_counted() {
+    let judged = |stalled| {
+        let mut timeline = with_gap(&[], &[OWN, NEAR], true, None);
+        timeline.gaps[0].until_ms = 21_000;
+        timeline.stalls.push((stalled, Fault { effect: Stall, from_ms: 19_700, until_ms: 20_100 }));
+        (timeline.judge().1.len(), timeline.excused_ms())
+    };
+    assert_eq!([Stalled::Pair("a - b".into()), Stalled::Switch(NEAR)].map(judged), [(0, 750); 2]);
+    assert_eq!([Stalled::Pair("a - c".into()), Stalled::Switch(ROOT)].map(judged), [(1, 0); 2]);
+}
+
+#[test]
+fn a_bad_link_excuses_a_later_failover_only_if_bfd_was_slowed() {
+    let timeline = with_gap(&[(SiteTransport, 1_000, 2_000), ROOT_DIES], &[OWN, PEER], true, None);
+    let limit = |slowed_from_ms| Timeline { slowed_from_ms, ..timeline.clone() }.judge().0[0].limit_ms;
+    assert_eq!([2_000, 60_000].map(limit), [3_200, 500]);
+}
+
+#[test]
 fn the_vlan_needs_a_leader_only_when_roles_are_exchanged() {
     let limit = |faults: Faults| with_gap(faults, &[PEER], true, Some(2)).judge().0[0].limit_ms;
     let (no_leader, link) = ((NoLeader, 19_000, 22_000), (LinkDown(ROOT), 19_990, 30_000));
@@ -113,7 +122,7 @@ fn a_broken_vlan_is_back_within_three_seconds_if_another_host_has_it() {
     let flapped = |host| [4_000, 8_000, 12_000].map(|at| (VlanBroken(host), at, at + 1_000));
     let after = |earlier: Faults| limit(&[earlier, &[broken]].concat(), &[OWN], 3);
     assert_eq!([after(&flapped(STANDBY)[1..]), after(&flapped(ROOT))], [3_000; 2]);
-    assert_eq!(after(&flapped(STANDBY)), 5_500);
+    assert_eq!(after(&flapped(STANDBY)), 16_000);
     assert_eq!([limit(&[gone], &[OWN], 3), limit(&[gone], &[OWN, PEER], 3)], [16_000, 3_000]);
     assert_eq!(with_gap(&[broken, gone], &[OWN, PEER], false, Some(2)).judge().0[0].limit_ms, 250);
 }

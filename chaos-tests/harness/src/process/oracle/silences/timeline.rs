@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::process::setup::{BYSTANDER, MAIN, OTHER};
 
 /// All inputs of the judgement.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timeline {
     pub hosts_per_pool: u8,
     /// The pool with the gateway of the main network.
@@ -28,6 +28,22 @@ pub struct Timeline {
     /// When a host lost the flows of a firewall with `fail: open`.
     #[serde(default)]
     pub opened: Vec<(HostName, u64)>,
+    /// The stalls that touched only some pairs. Those of the whole machine are in `faults`.
+    #[serde(default)]
+    pub stalls: Vec<(Stalled, Fault)>,
+    /// Until then, BFD on all tunnels gave up after three packets.
+    #[serde(default)]
+    pub slowed_from_ms: u64,
+}
+
+/// Where a stall has shown.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Stalled {
+    /// The switch sent its BFD packets late.
+    Switch(HostName),
+    /// The probes of this [pair](Gap::pair) were answered late.
+    Pair(String),
 }
 
 /// An answer of `verify` about one network.
@@ -105,6 +121,12 @@ impl Gap {
             (false, true) => BYSTANDER,
             (false, false) => OTHER,
         }
+    }
+
+    /// The pool that has both ends, if there is one. The machine on the VLAN is part of the gateway's pool.
+    pub fn pool(&self, gateway_pool: Option<u8>) -> Option<u8> {
+        let pool = |end: usize| self.hosts.get(end).map(|host| host.pool).or(gateway_pool);
+        pool(0).filter(|_| pool(0) == pool(1))
     }
 
     pub fn is_with_vlan(&self) -> bool {

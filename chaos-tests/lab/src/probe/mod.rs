@@ -293,12 +293,10 @@ impl Probe {
             } else {
                 log.round_trips().filter(|(_, took)| *took >= least).collect()
             };
-            late.extend(waits.into_iter().map(|(sent, took)| {
-                LateAnswer {
-                    flow: (!log.is_control).then(|| log.flow.clone()),
-                    arrived: self.start + sent + took,
-                    took,
-                }
+            late.extend(waits.into_iter().map(|(sent, took)| LateAnswer {
+                flow: (!log.is_control).then(|| log.flow.clone()),
+                arrived: self.start + sent + took,
+                took,
             }));
         }
         late

@@ -42,6 +42,8 @@ impl Scenario {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LabSize {
     pub pools: u8,
+    /// How many of them have a simulated XAPI.
+    pub xapi_pools: u8,
     pub hosts: u8,
     pub controllers: u8,
 }

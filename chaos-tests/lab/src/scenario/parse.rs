@@ -103,13 +103,14 @@ impl Reader {
 }
 
 fn lab(words: &mut Cursor<'_>) -> Parsed<LabSize> {
-    let mut size = LabSize { pools: 1, hosts: 2, controllers: 3 };
+    let mut size = LabSize { pools: 1, xapi_pools: 0, hosts: 2, controllers: 3 };
     while let Some((key, value)) = words.option()? {
         match key.as_str() {
             "pools" => size.pools = number(&value)?,
+            "xapi" => size.xapi_pools = number(&value)?,
             "hosts" => size.hosts = number(&value)?,
             "controllers" => size.controllers = number(&value)?,
-            _ => return Err(format!("`{key}`: expected pools, hosts or controllers")),
+            _ => return Err(format!("`{key}`: expected pools, xapi, hosts or controllers")),
         }
     }
     Ok(size)
@@ -339,7 +340,7 @@ promise settled within 10s
     #[test]
     fn a_file_is_read_as_it_is_meant() {
         let scenario = parse("example", EXAMPLE).unwrap();
-        assert_eq!(scenario.size, LabSize { pools: 3, hosts: 2, controllers: 3 });
+        assert_eq!(scenario.size, LabSize { pools: 3, xapi_pools: 0, hosts: 2, controllers: 3 });
         assert!(!scenario.is_bench_only);
         let verbs: Vec<&Verb> = scenario.steps.iter().map(|step| &step.verb).collect();
         assert_eq!(verbs.len(), 5);

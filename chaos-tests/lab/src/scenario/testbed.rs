@@ -39,8 +39,13 @@ pub(super) struct Testbed {
 
 impl Testbed {
     pub(super) fn build(scenario: &Scenario, is_long: bool) -> Result<Self> {
-        let LabSize { pools, hosts, controllers } = scenario.size;
-        let lab = Lab::builder().pools(pools).hosts(hosts).controllers(controllers).build()?;
+        let LabSize { pools, xapi_pools, hosts, controllers } = scenario.size;
+        let lab = Lab::builder()
+            .pools(pools)
+            .xapi_pools(xapi_pools)
+            .hosts(hosts)
+            .controllers(controllers)
+            .build()?;
         let controllers_run = controllers > 0;
         if controllers_run {
             lab.bootstrap_cluster()?;

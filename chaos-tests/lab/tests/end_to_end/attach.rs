@@ -67,7 +67,7 @@ fn domain() -> String {
 }
 
 #[test]
-fn the_printed_ovs_vsctl_commands_attach_a_device() {
+fn basic_the_printed_ovs_vsctl_commands_attach_a_device() {
     end_to_end!(|| {
         let lab = stage::cluster(1, 1)?;
         lab.create_network("blue", &[1], &["--wait", "verified"])?;

@@ -95,7 +95,7 @@ fn a_directory_restores_a_lost_cluster_with_its_running_vms() {
 }
 
 #[test]
-fn edited_files_are_previewed_and_applied_as_a_whole() {
+fn basic_edited_files_are_previewed_and_applied_as_a_whole() {
     end_to_end!(|| {
         let mut lab = stage::xapi_cluster(2, 1, 1)?;
         lab.asterctl_ok(&["export", "--dir", &directory(&lab)])?;

@@ -9,6 +9,7 @@ mod authority;
 mod centers;
 mod controllers;
 mod deposed;
+mod features;
 mod files;
 mod firewall;
 mod foreign;

@@ -3,7 +3,7 @@
 use super::stage::{self, end_to_end};
 
 #[test]
-fn a_drain_and_the_moves_of_centers_return_when_they_are_done() {
+fn basic_a_drain_and_the_moves_of_centers_return_when_they_are_done() {
     end_to_end!(|| {
         let lab = stage::cluster(2, 2)?;
         lab.create_network("blue", &[1, 2], &["--wait", "verified"])?;

@@ -93,13 +93,18 @@ pub(crate) fn replace_leader(lab: &mut Lab) -> Result<()> {
     lab.controller_mut(leader)?.start()
 }
 
-/// Creates a verified network over all pools, with a VM on each host, and returns its id.
-pub(crate) fn create_with_vms(lab: &mut Lab, network: &str) -> Result<u32> {
-    let hosts = lab.host_names();
-    let mut pools: Vec<u8> = hosts.iter().map(|host| host.pool).collect();
+/// Creates a verified network over all pools, and returns its id. `options` are those of `network create`.
+pub(crate) fn create(lab: &Lab, network: &str, options: &str) -> Result<u32> {
+    let mut pools = Vec::from_iter(lab.hosts().map(|host| host.name().pool));
     pools.dedup();
-    let id = lab.create_network(network, &pools, &["--wait", "verified"])?;
-    add_vms(lab, network, &hosts).map(|()| id)
+    let options = Vec::from_iter(options.split_whitespace().chain(["--wait", "verified"]));
+    lab.create_network(network, &pools, &options)
+}
+
+/// The same without options, and with a VM on each host.
+pub(crate) fn create_with_vms(lab: &mut Lab, network: &str) -> Result<u32> {
+    let id = create(lab, network, "")?;
+    add_vms(lab, network, &lab.host_names()).map(|()| id)
 }
 
 /// Plugs a VM of the network, `NETWORK-pPhH`, into each of these hosts.

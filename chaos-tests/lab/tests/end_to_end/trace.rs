@@ -111,7 +111,7 @@ fn faults_of_hosts_are_named() {
 }
 
 #[test]
-fn a_host_without_a_transport_address_is_named() {
+fn basic_a_host_without_a_transport_address_is_named() {
     end_to_end!(|| {
         let mut lab = Lab::builder().pools(1).xapi_pools(1).hosts(2).controllers(1).build()?;
         let address = Value::text(HostName::new(1, 2).transport().to_string());

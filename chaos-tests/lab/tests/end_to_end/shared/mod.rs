@@ -13,10 +13,7 @@ const NETWORKS: [&str; 2] = ["blue", "red"];
 
 /// Creates a verified network with shared tunnels over all pools, and returns its id.
 fn create(lab: &Lab, network: &str, options: &str) -> Result<u32> {
-    let mut pools = Vec::from_iter(lab.hosts().map(|host| host.name().pool));
-    pools.dedup();
-    let options = format!("--tunnels shared --wait verified {options}");
-    lab.create_network(network, &pools, &Vec::from_iter(options.split_whitespace()))
+    stage::create(lab, network, &format!("--tunnels shared {options}"))
 }
 
 /// Creates [`NETWORKS`], with a VM on each host.

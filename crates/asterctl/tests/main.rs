@@ -30,6 +30,7 @@ mod package;
 mod pki;
 mod pools;
 mod recovery;
+mod refusals;
 mod removals;
 mod setup;
 mod sharing;

@@ -33,7 +33,6 @@ mod orchestra;
 mod overload;
 mod readdressing;
 mod recovery;
-mod refusals;
 mod router;
 mod sentinels;
 mod shared;

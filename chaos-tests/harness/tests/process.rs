@@ -32,7 +32,7 @@ fn pools_in_daily_use_keep_every_interface_and_network() {
 }
 
 #[test]
-fn external_a_gateway_leaves_a_blocked_port_and_does_not_follow_a_new_tag() {
+fn a_gateway_leaves_a_blocked_port_and_does_not_follow_a_new_tag() {
     end_to_end!(|| {
         let plan = [(0, 500, "vlan-block"), (1, 12_000, "vlan-retag")].map(|(place, at_ms, fault)| Planned {
             place,
@@ -53,7 +53,7 @@ fn external_a_gateway_leaves_a_blocked_port_and_does_not_follow_a_new_tag() {
 
 /// Without a XAPI pool the firewall fails closed, and with this seed each host has VMs behind it.
 #[test]
-fn external_a_closed_firewall_lets_nothing_pass_while_hosts_return_without_a_leader() {
+fn a_closed_firewall_lets_nothing_pass_while_hosts_return_without_a_leader() {
     end_to_end!(|| {
         let faults = ["rules", "host-death", "kill-all", "host-reboot"].map(String::from);
         let plan = faults.iter().zip(0_u8..).map(|(fault, place)| Planned {
@@ -71,7 +71,7 @@ fn external_a_closed_firewall_lets_nothing_pass_while_hosts_return_without_a_lea
 }
 
 #[test]
-fn external_a_flow_that_bypasses_the_firewall_is_found() {
+fn a_flow_that_bypasses_the_firewall_is_found() {
     end_to_end!(|| {
         let (faults, broken) = (Some(Vec::new()), Some(Breakage::RulesBypassed));
         let options = Options { duration_s: 2, faults, broken, pools: 1, hosts: 2, ..Options::default() };

@@ -13,7 +13,7 @@ fn these_seeds_of_the_protocol_keep_every_promise() {
 /// it joins again; a node does not know that its disk was reverted, since the peer that it asks does not; a
 /// power cut loses the record that a node is refused; a copy reaches a peer before its original does.
 #[test]
-fn external_more_seeds_of_the_protocol_keep_every_promise() {
+fn slow_more_seeds_of_the_protocol_keep_every_promise() {
     assert_kept((5..=16).chain([200_834, 200_511, 300_656, 301_069, 400_244, 502_229, 2_527]));
 }
 
@@ -49,7 +49,7 @@ fn a_seed_of_the_protocol_gives_one_trace() {
 /// A hidden loss does harm in about one run of fifty, since a leader sends missing entries again. Seed 61 is
 /// such a run, and saves the search.
 #[test]
-fn external_every_deliberate_protocol_bug_is_detected() {
+fn slow_every_deliberate_protocol_bug_is_detected() {
     for broken in Breakage::value_variants() {
         let options = Options { broken: Some(*broken), ..Options::default() };
         let caught = [61].into_iter().chain(1..=300).find_map(|seed| run(seed, &options).violation);

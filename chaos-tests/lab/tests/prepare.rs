@@ -15,16 +15,16 @@ fn a_prepared_port_accepts_only_controllers_also_after_a_boot() {
 }
 
 #[test]
-fn external_a_server_that_does_not_require_tls_is_left_as_it_was() {
+fn a_server_that_does_not_require_tls_is_left_as_it_was() {
     end_to_end!(|| run("servers"));
 }
 
 #[test]
-fn external_another_ca_needs_a_flag_and_ends_old_connections() {
+fn another_ca_needs_a_flag_and_ends_old_connections() {
     end_to_end!(|| run("authorities"));
 }
 
 #[test]
-fn external_the_identity_of_other_software_needs_a_flag() {
+fn the_identity_of_other_software_needs_a_flag() {
     end_to_end!(|| run("identities"));
 }

@@ -1,7 +1,11 @@
 //! The certificates that a cluster under test starts with.
 
 use std::{
-    ffi::OsString, fs, os::unix::fs::PermissionsExt as _, path::Path, sync::LazyLock, time::UNIX_EPOCH,
+    env,
+    fs::{self, File},
+    path::Path,
+    process,
+    time::UNIX_EPOCH,
 };
 
 use asterism_model::NodeId;
@@ -14,17 +18,20 @@ pub fn make(dir: &Path, ids: impl IntoIterator<Item = u64>) {
     InitialPki { nodes, admin: "admin".parse().unwrap(), days: 90 }.make(dir, now()).unwrap();
 }
 
-/// The same files for nodes 1 to 4. All tests of a process get copies, since RSA keys take a second to make.
+/// The same files for nodes 1 to 4. All tests of a run get copies, since RSA keys take a second to make.
 pub(crate) fn copy_shared(to: &Path) {
-    static FILES: LazyLock<Vec<(OsString, Vec<u8>)>> = LazyLock::new(|| {
-        let dir = tempfile::tempdir().unwrap();
-        make(dir.path(), 1..=4);
-        let files = fs::read_dir(&dir).unwrap().map(Result::unwrap);
-        files.map(|file| (file.file_name(), fs::read(file.path()).unwrap())).collect()
-    });
-    for (name, content) in &*FILES {
-        fs::write(to.join(name), content).unwrap();
-        fs::set_permissions(to.join(name), fs::Permissions::from_mode(0o600)).unwrap();
+    // nextest starts a process for each test. This one is target/PROFILE/deps/NAME.
+    let run = env::var("NEXTEST_RUN_ID").unwrap_or_else(|_| format!("{}-{}", process::id(), now() / 3600));
+    let cache = env::current_exe().unwrap().parent().unwrap().with_file_name("test-certificates");
+    fs::create_dir_all(&cache).unwrap();
+    let lock = File::open(&cache).unwrap();
+    lock.lock().unwrap();
+    let shared = cache.join(run);
+    if !shared.exists() {
+        make(&shared, 1..=4);
+    }
+    for file in fs::read_dir(shared).unwrap().map(Result::unwrap) {
+        fs::copy(file.path(), to.join(file.file_name())).unwrap();
     }
 }
 

@@ -208,7 +208,7 @@ fn a_restored_network_does_not_get_the_vni_of_its_former_trunk() {
 }
 
 #[test]
-fn external_whatever_is_broken_is_caught() {
+fn slow_whatever_is_broken_is_caught() {
     for broken in Breakage::ALL {
         let options = Options { broken: Some(*broken), ..Options::default() };
         // With seed 1, `kept-ports` takes a minute. `guests-hidden` shows in 3 of 100 seeds.
@@ -219,7 +219,7 @@ fn external_whatever_is_broken_is_caught() {
 
 /// Wrong tags also keep a network from converging, which must not be the only sign.
 #[test]
-fn external_wrong_tags_are_caught_as_leaks() {
+fn slow_wrong_tags_are_caught_as_leaks() {
     for broken in [Breakage::TagsReused, Breakage::RepairsUntagged, Breakage::LinksUnlimited] {
         let options = Options { broken: Some(broken), ..Options::default() };
         let mut violations = (2..=201).filter_map(|seed| run(seed, &options).violation);
@@ -228,7 +228,7 @@ fn external_wrong_tags_are_caught_as_leaks() {
 }
 
 #[test]
-fn external_vlans_that_nobody_confirmed_are_caught() {
+fn slow_vlans_that_nobody_confirmed_are_caught() {
     for broken in [Breakage::TagsFollowed, Breakage::UuidsIgnored] {
         let options = Options { broken: Some(broken), ..Options::default() };
         let mut violations = (4..=200).step_by(4).filter_map(|seed| run(seed, &options).violation);

@@ -69,7 +69,7 @@ fn restart_with_clock(cluster: &mut Cluster, node: u64, offset: &str) {
     cluster.spawn_with(node, &[library, ("FAKETIME", offset), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")]);
 }
 
-test!(external_faults_of_hosts_are_told, |setup| {
+test!(slow_faults_of_hosts_are_told, |setup| {
     let receiver = watch_alarms(&setup).await;
     for (pool, hosts) in
         [("p1", &["a", "b"][..]), ("p2", &["c"]), ("p3", &["d"]), ("p4", &["e"]), ("p5", &[])]
@@ -114,7 +114,7 @@ test!(external_faults_of_hosts_are_told, |setup| {
     told(&setup, &receiver, "alarm_ended", &ids).await;
 });
 
-test!(external_faults_between_pools_are_told, |setup| {
+test!(slow_faults_between_pools_are_told, |setup| {
     let receiver = watch_alarms(&setup).await;
     ["p1", "p2"].into_iter().for_each(|pool| setup.add_pool(pool, &["a", "b"]));
     setup.ok("network create blue --pool p1,prefer=a --pool p2,prefer=a --resilience single");
@@ -139,7 +139,7 @@ test!(external_faults_between_pools_are_told, |setup| {
     told(&setup, &receiver, "alarm_ended", &ids).await;
 });
 
-test!(external_a_leader_without_hosts_is_told, |setup| {
+test!(slow_a_leader_without_hosts_is_told, |setup| {
     let (receiver, ids) = (watch_alarms(&setup).await, ["leader_cut_off:controller/1"]);
     setup.add_pool("p1", &["a", "b"]);
     setup.ok("network create blue --pool p1");
@@ -151,7 +151,7 @@ test!(external_a_leader_without_hosts_is_told, |setup| {
     told(&setup, &receiver, "alarm_ended", &ids).await;
 });
 
-test!(external_faults_of_xapi_pools_are_told, |setup| {
+test!(slow_faults_of_xapi_pools_are_told, |setup| {
     let receiver = watch_alarms(&setup).await;
     let (partial, whole) = (pool::pool(173, 2), pool::pool(174, 1));
     partial.shut_down_host("h2");
@@ -190,7 +190,7 @@ test!(external_faults_of_xapi_pools_are_told, |setup| {
 });
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn external_faults_of_controllers_are_told() {
+async fn slow_faults_of_controllers_are_told() {
     let mut setup = Setup::of(Cluster::start(3, pool::SETTINGS).await);
     let (receiver, pool, free) = (watch_alarms(&setup).await, pool::pool(175, 1), ports::free(2));
     // A leader counts once it has claimed its epoch. The next transfer can come before that.
@@ -234,7 +234,7 @@ async fn external_faults_of_controllers_are_told() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn external_two_histories_are_told() {
+async fn slow_two_histories_are_told() {
     let mut setup = Setup::of(Cluster::start(3, "").await);
     let receiver = watch_alarms(&setup).await;
     retry(&setup, "webhook test chat").await;
@@ -259,7 +259,7 @@ async fn external_two_histories_are_told() {
 
 /// With three controllers, the one that differs would stop.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn external_a_state_that_differs_is_told() {
+async fn slow_a_state_that_differs_is_told() {
     let mut setup = Setup::of(Cluster::start(2, "raft.snapshot_every = 100").await);
     let (receiver, ids) = (watch_alarms(&setup).await, ["states_differ:cluster"]);
     setup.ok("pool add original --wait committed");
@@ -287,7 +287,7 @@ async fn external_a_state_that_differs_is_told() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn external_a_controller_that_gets_only_small_messages_is_told() {
+async fn slow_a_controller_that_gets_only_small_messages_is_told() {
     let mut cluster = Cluster::prepare(&[1, 2, 3], "");
     let (advertised, inner, (limit, limits)) =
         (cluster.addresses[&3], ports::free(1)[0], watch::channel(usize::MAX));

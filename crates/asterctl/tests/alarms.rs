@@ -104,7 +104,7 @@ async fn told(setup: &Setup, receiver: &Receiver, kind: &str, ids: &[&str]) -> V
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn external_alarms_reach_a_webhook_although_the_leader_is_killed() {
+async fn slow_alarms_reach_a_webhook_although_the_leader_is_killed() {
     let (receiver, hanging) = (Receiver::start(), TcpListener::bind("127.0.0.1:0").unwrap());
     let mut setup = three(&receiver).await;
     setup.ok("webhook test chat");
@@ -182,7 +182,7 @@ async fn external_alarms_reach_a_webhook_although_the_leader_is_killed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn external_a_lost_quorum_is_posted_at_once_and_recorded_afterwards() {
+async fn slow_a_lost_quorum_is_posted_at_once_and_recorded_afterwards() {
     let receiver = Receiver::start();
     let mut setup = three(&receiver).await;
     setup.ok("webhook test chat");

@@ -263,7 +263,7 @@ async fn people_join_and_renew_by_tokens_and_are_revoked_without_their_files() {
 }
 
 #[tokio::test]
-async fn external_init_restores_a_backup_onto_new_machines() {
+async fn slow_init_restores_a_backup_onto_new_machines() {
     let (mut all, tokens) = Machines::init(false).await;
     all.join_all(&tokens).await;
     let pool = pool::pool(94, 1);
@@ -292,7 +292,7 @@ async fn external_init_restores_a_backup_onto_new_machines() {
 
 /// Follows "Change the CA" in CERTIFICATES.md.
 #[tokio::test]
-async fn external_a_cluster_gets_a_new_ca_after_the_admins_machine_is_lost() {
+async fn slow_a_cluster_gets_a_new_ca_after_the_admins_machine_is_lost() {
     let (mut all, tokens) = Machines::init(false).await;
     all.join_all(&tokens).await;
     let pool = pool::pool(93, 1);
@@ -331,7 +331,7 @@ async fn external_a_cluster_gets_a_new_ca_after_the_admins_machine_is_lost() {
 }
 
 #[tokio::test]
-async fn external_init_and_join_work_with_a_name_that_has_only_an_ipv6_address() {
+async fn slow_init_and_join_work_with_a_name_that_has_only_an_ipv6_address() {
     let dir = tempfile::tempdir().unwrap();
     let all = Machines { dir, addresses: Vec::new(), processes: BTreeMap::new(), has_fake_clock: false };
     all.ok("timeout -s KILL 60 unshare --map-root-user --mount --net --pid --kill-child sh -ec '

@@ -205,7 +205,7 @@ fn a_network_of_xen_orchestra_is_adopted_and_released_under_traffic() {
 }
 
 #[test]
-fn external_an_adopted_network_gets_a_firewall_and_is_released_without_it() {
+fn an_adopted_network_gets_a_firewall_and_is_released_without_it() {
     end_to_end!(|| {
         let mut lab = Lab::builder().pools(2).xapi_pools(2).hosts(2).controllers(1).build()?;
         make_as_plugin(&lab)?;

@@ -70,7 +70,7 @@ fn exclusive_a_leader_cut_off_from_all_hosts_hands_over_and_a_dead_center_is_rep
 }
 
 #[test]
-fn external_a_controller_without_its_files_is_named_before_it_leads_and_does_not_stay_leader() {
+fn a_controller_without_its_files_is_named_before_it_leads_and_does_not_stay_leader() {
     end_to_end!(|| {
         let mut lab = Lab::builder().pools(1).xapi_pools(1).hosts(2).controllers(3).bootstrap()?;
         lab.create_network(NETWORK, &[1], &["--wait", "verified"])?;

@@ -51,7 +51,7 @@ fn ping(lab: &mut Lab) -> Result<()> {
 }
 
 #[test]
-fn external_a_bond_under_a_vlan_orphans_no_new_tunnel_and_an_older_one_raises_an_alarm() {
+fn a_bond_under_a_vlan_orphans_no_new_tunnel_and_an_older_one_raises_an_alarm() {
     end_to_end!(|| {
         let (mut lab, xapi) = pool()?;
         for (host, number) in [("h1", 1), ("h2", 2)] {

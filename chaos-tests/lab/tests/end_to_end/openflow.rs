@@ -55,7 +55,7 @@ fn the_leader_listens_only_for_a_firewall_and_writes_only_when_it_may() {
 }
 
 #[test]
-fn external_each_fault_of_a_firewall_is_an_alarm() {
+fn each_fault_of_a_firewall_is_an_alarm() {
     end_to_end!(|| {
         let settings = "[alarms]\nfirewall_connections = 100\n[metrics]\nlisten = \"127.0.0.1:9464\"\n";
         let mut lab =
@@ -102,7 +102,7 @@ fn external_each_fault_of_a_firewall_is_an_alarm() {
 }
 
 #[test]
-fn external_a_bridge_needs_the_certificate_of_its_hosts_database() {
+fn a_bridge_needs_the_certificate_of_its_hosts_database() {
     end_to_end!(|| {
         let mut lab = Lab::builder().pools(1).hosts(2).controllers(1).ovsdb_tls().bootstrap()?;
         let pki = lab.dir().join("ovsdb-pki");
@@ -144,7 +144,7 @@ fn external_a_bridge_needs_the_certificate_of_its_hosts_database() {
 }
 
 #[test]
-fn external_bridges_call_over_ipv6_and_beside_a_unix_socket() {
+fn bridges_call_over_ipv6_and_beside_a_unix_socket() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 2)?;
         lab.create_network("blue", &[1], &[])?;
@@ -171,7 +171,7 @@ fn external_bridges_call_over_ipv6_and_beside_a_unix_socket() {
 }
 
 #[test]
-fn external_a_refused_table_changes_no_flow_and_a_taken_port_is_named() {
+fn a_refused_table_changes_no_flow_and_a_taken_port_is_named() {
     end_to_end!(|| {
         let lab = Lab::builder()
             .pools(1)

@@ -21,7 +21,7 @@ const POOLS: [u8; 2] = [1, 2];
 const BOND: &str = "bond 0+2";
 
 #[test]
-fn external_pools_are_operated_as_usual_without_losing_interfaces_or_networks() {
+fn pools_are_operated_as_usual_without_losing_interfaces_or_networks() {
     end_to_end!(|| {
         let mut site = Site::build()?;
         site.check()?;

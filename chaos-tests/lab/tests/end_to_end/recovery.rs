@@ -7,7 +7,7 @@ use asterism_lab::{Lab, Result, Tool, wait};
 use super::stage::{self, CALM, PATIENCE, end_to_end, wait_for_output};
 
 #[test]
-fn external_each_recovery_procedure_leads_to_a_working_cluster_without_an_outage() {
+fn each_recovery_procedure_leads_to_a_working_cluster_without_an_outage() {
     end_to_end!(|| {
         let mut lab = Lab::builder().hosts(2).controllers(6).leave_controllers_stopped().build()?;
         start(&mut lab, &[1, 2, 3])?;

@@ -60,7 +60,7 @@ fn a_firewall_comes_and_goes_under_traffic() {
 }
 
 #[test]
-fn external_a_firewall_stays_through_changes_of_the_tunnels_and_ends_with_its_network() {
+fn a_firewall_stays_through_changes_of_the_tunnels_and_ends_with_its_network() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
         stage::create_with_vms(&mut lab, "blue")?;

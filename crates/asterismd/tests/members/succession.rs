@@ -25,7 +25,7 @@ async fn a_replica_takes_over_right_after_its_restart() {
 }
 
 #[tokio::test]
-async fn external_a_hundred_transfers_after_a_restart_succeed() {
+async fn slow_a_hundred_transfers_after_a_restart_succeed() {
     transfer_after_restarts(100).await;
 }
 

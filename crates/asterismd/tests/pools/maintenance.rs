@@ -37,7 +37,7 @@ async fn wait_for_status(replica: &mut Cluster, text: &str, is_shown: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn external_bond_changes_and_a_members_start_cause_no_call_and_a_lost_address_is_named() {
+async fn slow_bond_changes_and_a_members_start_cause_no_call_and_a_lost_address_is_named() {
     let (pool, mut replica) = on_vlan(111).await;
     pool.bond("h2", ["eth0", "eth2"], "bond").unwrap();
     pool.unbond("h2").unwrap();
@@ -58,7 +58,7 @@ async fn external_bond_changes_and_a_members_start_cause_no_call_and_a_lost_addr
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn external_a_former_management_interface_is_noted_until_the_remedies_are_applied() {
+async fn slow_a_former_management_interface_is_noted_until_the_remedies_are_applied() {
     let (pool, mut replica) = on_vlan(112).await;
     for (host, number) in [("h1", 1), ("h2", 2)] {
         pool.set_address(host, ETH1, Some(([127, 1, 112, number].into(), 24)));

@@ -13,7 +13,7 @@ use crate::end_to_end::stage::{self, PATIENCE, end_to_end};
 const ALL_TIMEOUTS: Duration = Duration::from_secs(20);
 
 #[test]
-fn external_exclusive_a_hundred_changes_of_the_table_lose_and_leak_nothing() {
+fn exclusive_a_hundred_changes_of_the_table_lose_and_leak_nothing() {
     end_to_end!(|| {
         let guarded = Guarded::new(stage::cluster(1, 2)?, "", "open")?;
         let since = guarded.allowed.mark();
@@ -28,7 +28,7 @@ fn external_exclusive_a_hundred_changes_of_the_table_lose_and_leak_nothing() {
 }
 
 #[test]
-fn external_exclusive_new_and_dead_leaders_write_no_flow_and_lose_and_leak_nothing() {
+fn exclusive_new_and_dead_leaders_write_no_flow_and_lose_and_leak_nothing() {
     end_to_end!(|| {
         let lab = Lab::builder().controllers(3).ovsdb_tls().bootstrap()?;
         let mut guarded = Guarded::new(lab, "", "open")?;
@@ -47,7 +47,7 @@ fn external_exclusive_new_and_dead_leaders_write_no_flow_and_lose_and_leak_nothi
 }
 
 #[test]
-fn external_a_deposed_leader_cannot_bring_back_a_removed_rule() {
+fn a_deposed_leader_cannot_bring_back_a_removed_rule() {
     end_to_end!(|| {
         let mut guarded = Guarded::new(stage::replicated_cluster(1, 2)?, "--tunnels shared", "closed")?;
         let old = guarded.lab.wait_for_leader(PATIENCE)?;
@@ -71,7 +71,7 @@ fn external_a_deposed_leader_cannot_bring_back_a_removed_rule() {
 }
 
 #[test]
-fn external_each_change_by_hand_is_repaired() {
+fn each_change_by_hand_is_repaired() {
     end_to_end!(|| {
         let mut guarded = Guarded::new(stage::cluster(1, 2)?, "", "closed")?;
         let since = guarded.allowed.mark();
@@ -102,7 +102,7 @@ fn external_each_change_by_hand_is_repaired() {
 }
 
 #[test]
-fn external_rules_hold_while_the_tunnels_change_and_end_with_the_firewall() {
+fn rules_hold_while_the_tunnels_change_and_end_with_the_firewall() {
     end_to_end!(|| {
         let guarded = Guarded::new(stage::cluster(1, 2)?, "--mtu 1446", "closed")?;
         for option in ["--tunnels shared", "--tunnels own"] {
@@ -116,7 +116,7 @@ fn external_rules_hold_while_the_tunnels_change_and_end_with_the_firewall() {
 }
 
 #[test]
-fn external_far_hosts_call_the_leader_and_catch_up_after_a_cut() {
+fn far_hosts_call_the_leader_and_catch_up_after_a_cut() {
     end_to_end!(|| {
         let lab = Lab::builder().controllers(1).ovsdb_tls().bootstrap()?;
         let mut guarded = Guarded::new(lab, "--tunnels shared", "closed")?;

@@ -12,7 +12,7 @@ use crate::end_to_end::stage::{self, CALM, PATIENCE, end_to_end};
 const REFILL: Duration = Duration::from_secs(3);
 
 #[test]
-fn external_without_a_leader_closed_cuts_off_only_restarted_switches_and_new_ports() {
+fn without_a_leader_closed_cuts_off_only_restarted_switches_and_new_ports() {
     end_to_end!(|| {
         let mut guarded = Guarded::new(stage::cluster(1, 4)?, "", "closed")?;
         lose_controller_and_centers(&mut guarded)?;
@@ -26,7 +26,7 @@ fn external_without_a_leader_closed_cuts_off_only_restarted_switches_and_new_por
 }
 
 #[test]
-fn external_without_a_leader_open_leaves_only_the_vms_of_a_restarted_switch_unfiltered() {
+fn without_a_leader_open_leaves_only_the_vms_of_a_restarted_switch_unfiltered() {
     end_to_end!(|| {
         let mut guarded = Guarded::new(stage::cluster(1, 4)?, "--tunnels shared", "open")?;
         lose_controller_and_centers(&mut guarded)?;
@@ -46,7 +46,7 @@ fn external_without_a_leader_open_leaves_only_the_vms_of_a_restarted_switch_unfi
 }
 
 #[test]
-fn external_without_a_leader_open_pins_the_first_address_of_a_new_port() {
+fn without_a_leader_open_pins_the_first_address_of_a_new_port() {
     end_to_end!(|| {
         let mut guarded = Guarded::new(stage::cluster(1, 2)?, "", "open")?;
         guarded.lab.controller_mut(1)?.kill()?;
@@ -71,7 +71,7 @@ fn external_without_a_leader_open_pins_the_first_address_of_a_new_port() {
 }
 
 #[test]
-fn external_under_a_leader_closed_leaks_nothing_at_new_ports_restarts_and_reboots() {
+fn under_a_leader_closed_leaks_nothing_at_new_ports_restarts_and_reboots() {
     end_to_end!(|| {
         let mut guarded = Guarded::new(stage::cluster(1, 2)?, "--tunnels shared", "closed")?;
         move_web_and_back(&mut guarded)?;
@@ -84,7 +84,7 @@ fn external_under_a_leader_closed_leaks_nothing_at_new_ports_restarts_and_reboot
 }
 
 #[test]
-fn external_under_a_leader_open_leaks_only_for_a_moment_within_a_restarted_switch() {
+fn under_a_leader_open_leaks_only_for_a_moment_within_a_restarted_switch() {
     end_to_end!(|| {
         let mut guarded = Guarded::new(stage::cluster(1, 2)?, "", "open")?;
         move_web_and_back(&mut guarded)?;

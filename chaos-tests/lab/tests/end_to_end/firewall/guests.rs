@@ -30,7 +30,7 @@ fn a_guest_gains_nothing_by_another_mac_address_and_a_removed_rule_stops_its_con
 }
 
 #[test]
-fn external_rules_hold_for_ipv6_broadcasts_dhcp_and_declared_addresses_in_a_mesh() {
+fn rules_hold_for_ipv6_broadcasts_dhcp_and_declared_addresses_in_a_mesh() {
     end_to_end!(|| {
         let guarded = Guarded::new(stage::cluster(1, 2)?, "--shape mesh", "closed")?;
         let (web, db) = (guarded.lab.netns("web")?, guarded.lab.netns("db")?);
@@ -70,7 +70,7 @@ fn external_rules_hold_for_ipv6_broadcasts_dhcp_and_declared_addresses_in_a_mesh
 }
 
 #[test]
-fn external_a_prefix_admits_a_machine_behind_a_gateway_also_after_its_host_has_failed() {
+fn a_prefix_admits_a_machine_behind_a_gateway_also_after_its_host_has_failed() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 4)?;
         let gateway = lab.add_vlan(1, "blue", Cidr::new([192, 168, 7, 200].into(), 24))?;

@@ -6,7 +6,7 @@ use super::{Guarded, REFUSED, SQL, SSH, arrives, carries};
 use crate::end_to_end::stage::{self, PATIENCE, end_to_end};
 
 #[test]
-fn external_a_migration_to_another_pool_keeps_tcp_connections_and_costs_a_udp_reply() {
+fn a_migration_to_another_pool_keeps_tcp_connections_and_costs_a_udp_reply() {
     end_to_end!(|| {
         let mut guarded = Guarded::new(stage::cluster(3, 1)?, "", "closed")?;
         let target = HostName::new(3, 1);

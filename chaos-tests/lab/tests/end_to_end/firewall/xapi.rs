@@ -10,7 +10,7 @@ use crate::end_to_end::mesh::wait_for;
 use crate::end_to_end::stage::{self, end_to_end};
 
 #[test]
-fn external_rules_survive_toolstack_restarts_and_return_after_a_reboot() {
+fn rules_survive_toolstack_restarts_and_return_after_a_reboot() {
     end_to_end!(|| {
         let mut guarded = Guarded::new(stage::xapi_cluster(1, 1, 1)?, "", "open")?;
         let (since, began) = (guarded.allowed.mark(), Instant::now());
@@ -35,7 +35,7 @@ fn external_rules_survive_toolstack_restarts_and_return_after_a_reboot() {
 
 /// The toolstack clears `fail_mode`, and a switch then replaces the flows of a secure bridge.
 #[test]
-fn external_with_closed_a_toolstack_restart_unfilters_its_host_until_a_leader_is_back() {
+fn with_closed_a_toolstack_restart_unfilters_its_host_until_a_leader_is_back() {
     end_to_end!(|| {
         let mut guarded = Guarded::new(stage::xapi_cluster(1, 1, 1)?, "--tunnels shared", "closed")?;
         guarded.lab.controller_mut(1)?.kill()?;
@@ -52,7 +52,7 @@ fn external_with_closed_a_toolstack_restart_unfilters_its_host_until_a_leader_is
 }
 
 #[test]
-fn external_rules_follow_tags_and_a_migration_to_another_pool() {
+fn rules_follow_tags_and_a_migration_to_another_pool() {
     end_to_end!(|| {
         let mut guarded = Guarded::new(stage::xapi_cluster(2, 2, 1)?, "--tunnels shared", "open")?;
         guarded.change("group blue web vm:web tag:web")?;

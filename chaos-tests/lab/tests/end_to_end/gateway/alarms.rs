@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::{super::stage::end_to_end, FAR, joined};
 
 #[test]
-fn external_faults_of_a_network_are_told_with_their_vms() {
+fn faults_of_a_network_are_told_with_their_vms() {
     end_to_end!(|| {
         let mut lab = joined(0)?;
         let (receiver, file) = (lab.netns("c1")?.enter(Receiver::start).unwrap(), lab.dir().join("url"));

@@ -8,7 +8,7 @@ use super::{
 };
 
 #[test]
-fn external_a_gateway_is_open_until_its_silent_root_returns() {
+fn a_gateway_is_open_until_its_silent_root_returns() {
     end_to_end!(|| {
         let mut lab = joined(0)?;
         let [root, ..] = settle(&lab, &lab.probe(&plan(&lab))?)?;

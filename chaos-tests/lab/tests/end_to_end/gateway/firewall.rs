@@ -7,7 +7,7 @@ use crate::end_to_end::{
 };
 
 #[test]
-fn external_the_vlan_reaches_silent_vms_while_a_firewall_comes_and_goes() {
+fn the_vlan_reaches_silent_vms_while_a_firewall_comes_and_goes() {
     end_to_end!(|| {
         let lab = joined(1)?;
         let probe = lab.probe(&plan(&lab))?;

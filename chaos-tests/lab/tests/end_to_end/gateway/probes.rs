@@ -47,12 +47,12 @@ fn the_standby_takes_over_from_a_root_whose_switch_port_blocks() {
 }
 
 #[test]
-fn external_the_standby_takes_over_from_a_secure_bridge_in_a_pool() {
+fn the_standby_takes_over_from_a_secure_bridge_in_a_pool() {
     end_to_end!(|| fail_over(1, secure, "fail_mode=secure"));
 }
 
 #[test]
-fn external_a_dead_vlan_is_reported_and_probes_form_no_loop_after_a_reset() {
+fn a_dead_vlan_is_reported_and_probes_form_no_loop_after_a_reset() {
     end_to_end!(|| {
         let mut lab = joined(0)?;
         let probe = lab.probe(&plan(&lab))?;
@@ -77,7 +77,7 @@ fn external_a_dead_vlan_is_reported_and_probes_form_no_loop_after_a_reset() {
 
 /// Whether a switch connects a patch whose peer has moved depends on the bridges' names.
 #[test]
-fn external_a_gateway_and_its_probes_follow_their_vlan_to_other_bridges() {
+fn a_gateway_and_its_probes_follow_their_vlan_to_other_bridges() {
     end_to_end!(|| {
         let lab = isolated(0)?;
         let on_all = |line: &str| {

@@ -9,7 +9,7 @@ use crate::end_to_end::mesh::count_broadcasts;
 use crate::end_to_end::stage::{self, CALM, PATIENCE, end_to_end};
 
 #[test]
-fn external_a_network_leaves_shared_tunnels_returns_and_moves_to_others() {
+fn a_network_leaves_shared_tunnels_returns_and_moves_to_others() {
     end_to_end!(|| {
         let mut lab = stage::cluster(2, 2)?;
         create_both(&mut lab)?;
@@ -38,7 +38,7 @@ fn external_a_network_leaves_shared_tunnels_returns_and_moves_to_others() {
 }
 
 #[test]
-fn external_a_host_that_misses_a_conversion_stays_apart_and_catches_up() {
+fn a_host_that_misses_a_conversion_stays_apart_and_catches_up() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
         create_both(&mut lab)?;

@@ -40,7 +40,7 @@ fn neither_equal_addresses_nor_tags_of_guests_join_two_networks() {
 }
 
 #[test]
-fn external_edited_links_are_restored() {
+fn edited_links_are_restored() {
     const READ: &str = "get Port aq1-z0001 tag vlan_mode trunks cvlans protected \
         -- get Port am1-z0001 tag protected -- get Interface am1-z0001 options -- port-to-br aq1-z0001";
     end_to_end!(|| {

@@ -37,7 +37,7 @@ fn six_networks_fail_over_without_a_controller_and_cause_one_event() {
 }
 
 #[test]
-fn external_each_encapsulation_and_shape_carries_exactly_the_mtu_of_its_networks() {
+fn each_encapsulation_and_shape_carries_exactly_the_mtu_of_its_networks() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
         for (kind, shape, mtu) in [("vxlan", "mesh", 1446), ("gre", "stars", 1454), ("geneve", "stars", 1446)]
@@ -64,7 +64,7 @@ fn external_each_encapsulation_and_shape_carries_exactly_the_mtu_of_its_networks
 }
 
 #[test]
-fn external_a_vm_that_only_answers_is_found_after_each_migration() {
+fn a_vm_that_only_answers_is_found_after_each_migration() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
         create_both(&mut lab)?;
@@ -92,7 +92,7 @@ fn external_a_vm_that_only_answers_is_found_after_each_migration() {
 }
 
 #[test]
-fn external_an_xcp_ng_pool_keeps_shared_tunnels_through_a_toolstack_restart_and_a_reboot() {
+fn an_xcp_ng_pool_keeps_shared_tunnels_through_a_toolstack_restart_and_a_reboot() {
     end_to_end!(|| {
         let mut lab = stage::xapi_cluster(2, 1, 1)?;
         create_both(&mut lab)?;
@@ -127,7 +127,7 @@ fn external_an_xcp_ng_pool_keeps_shared_tunnels_through_a_toolstack_restart_and_
 }
 
 #[test]
-fn external_a_new_cluster_takes_shared_tunnels_over_from_an_export() {
+fn a_new_cluster_takes_shared_tunnels_over_from_an_export() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
         // A new cluster would choose other ids, tags and centers.

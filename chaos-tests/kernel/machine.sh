@@ -7,7 +7,8 @@
 # IPsec monitor and tools. The machine boots once, runs SETTING/main and is saved with its memory. Each run starts from
 # that snapshot and leaves it unchanged. Disk and emulator are built once from Debian packages, because another emulator
 # version may not read the snapshot. They are cached in $ASTERISM_MACHINE_CACHE or the user's cache directory, and
-# rebuilt when their inputs change. KVM is used if available.
+# rebuilt when their inputs change. KVM is used if available. Without it, ASTERISM_MACHINE_CLOCK=instructions gives the
+# machine one processor and a clock that counts its instructions, so that no load outside can make a timer expire.
 # Needs: mmdebstrap, genext2fs (and uidmap, for users other than root).
 set -euo pipefail
 
@@ -27,7 +28,7 @@ main() {
     mapfile -t -O ${#packages[@]} packages <"$setting/packages"
     emulator=$cache/emulator-$(declare -f unpack_emulator | sum)
     disk=$cache/disk-$({ declare -f install_packages init; echo "$suite ${packages[*]}"; } | sum)
-    booted=$cache/booted-$({ echo "$emulator $disk"; declare -f boot machine; cat "$setting"/*; } | sum)
+    booted=$cache/booted-$({ echo "$emulator $disk ${ASTERISM_MACHINE_CLOCK:-}"; declare -f boot machine; cat "$setting"/*; } | sum)
     mkdir -p "$cache"
     [ -e "$emulator" ] || timed "its emulator" unpack_emulator
     [ -e "$disk" ] || timed "its disk" install_packages
@@ -164,12 +165,13 @@ boot() {
 machine() {
     # Use a clock that needs no VM exit. Disable address randomization, because moved code is translated again; `true`
     # then takes a third of the time. The machine runs no untrusted code.
-    local limit=$1 image=$2 share=$3 accelerator=tcg,thread=multi
+    local limit=$1 image=$2 share=$3 processors=(-accel tcg,thread=multi -smp 2)
     shift 3
+    [ "${ASTERISM_MACHINE_CLOCK:-}" != instructions ] || processors=(-accel tcg -smp 1 -icount shift=0,sleep=off)
     # The device alone proves little: in some virtual machines it opens, but no guest starts.
-    ! grep -qwE 'vmx|svm' /proc/cpuinfo || [ ! -w /dev/kvm ] || accelerator=kvm
+    ! grep -qwE 'vmx|svm' /proc/cpuinfo || [ ! -w /dev/kvm ] || processors=(-accel kvm -smp 2)
     exec timeout "$limit" "$emulator/qemu-system-x86_64" -L "$emulator/usr/share/qemu" -L "$emulator/usr/share/seabios" \
-        -machine q35 -accel "$accelerator" -cpu max -smp 2 -m 2000 -nographic -no-reboot -nic none \
+        -machine q35 "${processors[@]}" -cpu max -m 2000 -nographic -no-reboot -nic none \
         -kernel "$disk.kernel" -initrd "$disk.initrd" \
         -append "root=/dev/vda rootfstype=ext4 rw console=ttyS0 quiet panic=-1 tsc=reliable mitigations=off norandmaps init=/sbin/machine-init" \
         -drive "file=$image,if=virtio,format=qcow2" \

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Runs a test in the emulated machine, with the programs in $ASTERISM_BIN_DIR or else a release build.
 #
-#   run.sh short                                        what `make test-all` runs: encrypted and plain networks, new keys, a lost root
+#   run.sh short                                        in CI: encrypted and plain networks, new keys, a lost root
+#   run.sh features                                     in CI: firewalls, shared tunnels and a gateway, plain and encrypted
 #   run.sh plain                                        plain networks: failures, planned moves and IPv6
 #   run.sh gateway                                      a gateway to a VLAN: its failures, with and without a controller
 #   run.sh firewall                                     rules between VMs: changes, migrations, restarts, with and without a controller
@@ -14,8 +15,10 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 test=${1:-} ike=${2:-strongswan} times=${3:-1}
 case $test in
-    short | plain | gateway | firewall | encrypted | mesh | shared | shapes | many) ;;
-    *) echo "run.sh: \`$test\` is not a test; expected short, plain, gateway, firewall, encrypted, mesh, shared, shapes or many" >&2; exit 2 ;;
+    # These measure no time.
+    short | features) export ASTERISM_MACHINE_CLOCK=instructions ;;
+    plain | gateway | firewall | encrypted | mesh | shared | shapes | many) ;;
+    *) echo "run.sh: \`$test\` is not a test; expected short, features, plain, gateway, firewall, encrypted, mesh, shared, shapes or many" >&2; exit 2 ;;
 esac
 case $ike in
     strongswan) suite=bookworm packages=(strongswan strongswan-swanctl libcharon-extra-plugins libstrongswan-standard-plugins) ;;
@@ -48,7 +51,7 @@ for program in "${programs[@]}"; do
         "$(basename "$loader")" "$program" >"$work/share/bin/$program"
     chmod +x "$work/share/bin/$program"
 done
-cp chaos-tests/kernel/inside/{{networks,capture,ipv6}.sh,*.py} "$work/share/"
+cp chaos-tests/kernel/inside/{{networks,capture,ipv6,site}.sh,*.py} "$work/share/"
 cp "chaos-tests/kernel/inside/$test.sh" "$work/share/main"
 echo "$times" >"$work/share/times"
 echo "${4:-}" >"$work/share/kind"

@@ -1,21 +1,18 @@
 #!/bin/bash
-# Tests the failures of a gateway on the kernel datapath. Hosts a and b have VLAN 120, and this machine is on it.
+# Tests the failures of a gateway on the kernel datapath.
 # Times come from an emulated CPU, so they are reported but not checked.
 # shellcheck disable=SC1091,SC2034,SC2154
 set -euo pipefail
 trap '[ $? = 0 ] || print_diagnostics' EXIT
 . /share/networks.sh
+. /share/site.sh
 
 networks=("red 101 --gateway p1:br1,vlan=120 --yes")
 unreachable=0
 
 main() {
-    modprobe 8021q
-    ip link add name site address 02:00:00:00:01:20 up type bridge
-    ip link add link site name office mtu 1400 up type vlan id 120
-    ip address add 192.168.101.254/24 dev office
-    join_site a
-    join_site b
+    create_site
+    stop_ipsec_monitors
     controllers 1
     create_networks
     start_vms
@@ -104,7 +101,7 @@ check_reached() {
         echo "$name: $(at "$name" ovs-appctl -T 3 fdb/show ast1 | grep "$mac")"
     done
     ip neigh del "192.168.101.$1" dev office
-    within 30 answers "$1"
+    within 30 office_reaches "$1"
     ip neigh replace "192.168.101.$1" lladdr "$mac" dev office
 }
 
@@ -112,8 +109,6 @@ is_at_rest() {
     local found
     found=$(asterctl verify red 2>&1) && ! grep -q 'detour\|changed\|waits' <<<"$found"
 }
-
-answers() { ping -c 1 -W 1 "192.168.101.$1" >/dev/null; }
 
 # In a loop, one broadcast would return thousands of times.
 check_quiet() {
@@ -123,12 +118,8 @@ check_quiet() {
     [ $(($(cat $counter) - before)) -lt 200 ] || { echo "the VLAN has a loop"; exit 1; }
 }
 
-join_site() {
-    ip link add name "site-$1" master site up type veth peer name eth1 netns "$1"
-    at "$1" "ip link set eth1 up; ovs-vsctl --may-exist add-br br1 -- --may-exist add-port br1 eth1"
-    # No network is encrypted, and the monitors would read every change.
-    pkill -f ovs-monitor-ipsec || true
-}
+# No network is encrypted, and the monitors would read every change.
+stop_ipsec_monitors() { pkill -f ovs-monitor-ipsec || true; }
 
 # The VMs send no ARP and no IPv6, from which switches would learn their places.
 start_vms() {
@@ -147,6 +138,7 @@ boot() {
     while ip link show "site-$1" >/dev/null 2>&1; do sleep 0.1; done
     host "$1" "$(cat "/tmp/hosts/$1/number")"
     join_site "$1"
+    stop_ipsec_monitors
     start_vms
 }
 

@@ -82,8 +82,9 @@ fn parse_operation(verb: &str, words: &[&str], state: &NetworkState) -> Operatio
             cluster: ClusterId(option(words, "id").map_or(0xa57e, parse_as)),
             name: parse_as(first()),
         },
-        "batch" => Operation::Batch(serde_json::from_str(&words.concat()).unwrap()),
-        "json" => serde_json::from_str(&words.concat()).unwrap(),
+        // The model has compiled these deserialisers for bytes. Those for text would be a second copy.
+        "batch" => Operation::Batch(serde_json::from_slice(words.concat().as_bytes()).unwrap()),
+        "json" => serde_json::from_slice(words.concat().as_bytes()).unwrap(),
         "session" => Operation::OpenSession,
         "denied" => Operation::RecordDenied {
             method: first().to_owned(),

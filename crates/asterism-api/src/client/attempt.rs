@@ -1,6 +1,6 @@
 //! One attempt at one replica, and what follows from its failure.
 
-use std::{collections::BTreeMap, error::Error, pin::Pin, time::Duration};
+use std::{collections::BTreeMap, error::Error, time::Duration};
 
 use asterism_model::chain;
 use futures::{
@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use tonic::{Code, Response, Status};
 
 use super::{
-    Channel, Client, Retry, admin,
+    Answering, AnyAnswer, Channel, Client, Retry, admin,
     handshake::{CertificateProblem, certificate_problem},
 };
 use crate::{Class, Failure, Reason, v1::AdminClient};
@@ -114,7 +114,7 @@ impl Attempted {
 }
 
 /// A request that is still under way after its attempt's time, with its replica's address.
-pub(super) type Overdue<F> = (String, Pin<Box<F>>);
+pub(super) type Overdue = (String, Answering<AnyAnswer>);
 
 /// How long an attempt waits until the next replica is asked.
 #[derive(Debug, Clone, Copy)]
@@ -130,15 +130,15 @@ impl Patience {
 }
 
 impl Client {
-    pub(super) async fn attempt<T, F: Future<Output = Result<Response<T>, Status>>>(
+    pub(super) async fn attempt(
         &self,
         address: &str,
         patience: Patience,
-        send: impl FnOnce(AdminClient<Channel>) -> F,
-        overdue: &UnboundedSender<Overdue<F>>,
-    ) -> Result<T, Attempted> {
+        send: impl FnOnce(AdminClient<Channel>) -> Answering<AnyAnswer>,
+        overdue: &UnboundedSender<Overdue>,
+    ) -> Result<AnyAnswer, Attempted> {
         let admin = self.connect(address, patience.connection.min(patience.answer)).await?;
-        let mut request = Box::pin(send(admin));
+        let mut request = send(admin);
         if let Ok(answer) = timeout(patience.answer, &mut request).await {
             return self.accept(address, answer);
         }
@@ -150,13 +150,13 @@ impl Client {
 
     /// The first final answer to an overdue request. All replicas ask the same leader. If that one is slow,
     /// the oldest request is answered first.
-    pub(super) async fn late_answer<T, F: Future<Output = Result<Response<T>, Status>>>(
+    pub(super) async fn late_answer(
         &self,
-        overdue: UnboundedReceiver<Overdue<F>>,
+        overdue: UnboundedReceiver<Overdue>,
         retry: Retry,
-    ) -> Option<Result<T, Failure>> {
-        let answer = |(address, request): Overdue<F>| request.map(|answer| (address, answer));
-        let mut answers = overdue.map(answer).buffer_unordered(usize::MAX);
+    ) -> Option<Result<AnyAnswer, Failure>> {
+        let answer = |(address, request): Overdue| request.map(|answer| (address, answer));
+        let mut answers = overdue.map(answer).buffer_unordered(usize::MAX).boxed();
         loop {
             let (address, answer) = answers.next().await?;
             match self.accept(&address, answer).map_err(|failed| failed.verdict(retry)) {
@@ -167,7 +167,11 @@ impl Client {
         }
     }
 
-    fn accept<T>(&self, address: &str, answer: Result<Response<T>, Status>) -> Result<T, Attempted> {
+    fn accept(
+        &self,
+        address: &str,
+        answer: Result<Response<AnyAnswer>, Status>,
+    ) -> Result<AnyAnswer, Attempted> {
         let was_answered = self.connections().answered.contains(address);
         let answer = answer.map_err(|status| Attempted::from_status(&status, was_answered))?;
         self.connections().answered.insert(address.to_owned());

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tonic::{Request, Response, Status, Streaming};
 
 use self::Retry::{Idempotent, ReadOnly, Unsafe};
@@ -25,9 +26,12 @@ pub enum Retry {
     Unsafe,
 }
 
+/// A request that is under way. Without the box, each crate that sends it would compile tonic's code for it.
+pub type Answering<T> = BoxFuture<'static, Result<Response<T>, Status>>;
+
 /// A request that has one answer.
-pub trait Unary: Clone {
-    type Answer;
+pub trait Unary: Clone + Send + Sync {
+    type Answer: Send + 'static;
 
     fn retry(&self) -> Retry;
 
@@ -41,20 +45,14 @@ pub trait Unary: Clone {
         Duration::ZERO
     }
 
-    fn send(
-        admin: AdminClient<Channel>,
-        request: Request<Self>,
-    ) -> impl Future<Output = Result<Response<Self::Answer>, Status>> + Send;
+    fn send(admin: AdminClient<Channel>, request: Request<Self>) -> Answering<Self::Answer>;
 }
 
 /// A request with a stream of answers, which can resume where it broke.
-pub trait ServerStreaming: Clone {
-    type Item: Clone;
+pub trait ServerStreaming: Clone + Send + Sync {
+    type Item: Clone + 'static;
 
-    fn send(
-        admin: AdminClient<Channel>,
-        request: Request<Self>,
-    ) -> impl Future<Output = Result<Response<Streaming<Self::Item>>, Status>> + Send;
+    fn send(admin: AdminClient<Channel>, request: Request<Self>) -> Answering<Streaming<Self::Item>>;
 
     /// Updates the request so that a resumed stream repeats no item.
     fn advance(&mut self, item: &Self::Item);
@@ -78,11 +76,11 @@ macro_rules! unary {
                 $work
             }
 
-            async fn send(
+            fn send(
                 mut admin: AdminClient<Channel>,
                 request: Request<Self>,
-            ) -> Result<Response<Self::Answer>, Status> {
-                admin.$method(request).await
+            ) -> Answering<Self::Answer> {
+                Box::pin(async move { admin.$method(request).await })
             }
         }
     )*};
@@ -164,11 +162,8 @@ impl Unary for v1::PreviewWriteRequest {
         }
     }
 
-    async fn send(
-        mut admin: AdminClient<Channel>,
-        request: Request<Self>,
-    ) -> Result<Response<Self::Answer>, Status> {
-        admin.preview_write(request).await
+    fn send(mut admin: AdminClient<Channel>, request: Request<Self>) -> Answering<Self::Answer> {
+        Box::pin(async move { admin.preview_write(request).await })
     }
 }
 
@@ -187,11 +182,8 @@ impl Unary for v1::ApplyConfigurationRequest {
         POOL
     }
 
-    async fn send(
-        mut admin: AdminClient<Channel>,
-        request: Request<Self>,
-    ) -> Result<Response<Self::Answer>, Status> {
-        admin.apply_configuration(request).await
+    fn send(mut admin: AdminClient<Channel>, request: Request<Self>) -> Answering<Self::Answer> {
+        Box::pin(async move { admin.apply_configuration(request).await })
     }
 }
 
@@ -202,11 +194,8 @@ fn of_write(request_id: Option<v1::RequestId>) -> Retry {
 impl ServerStreaming for v1::WatchEventsRequest {
     type Item = v1::Event;
 
-    async fn send(
-        mut admin: AdminClient<Channel>,
-        request: Request<Self>,
-    ) -> Result<Response<Streaming<v1::Event>>, Status> {
-        admin.watch_events(request).await
+    fn send(mut admin: AdminClient<Channel>, request: Request<Self>) -> Answering<Streaming<v1::Event>> {
+        Box::pin(async move { admin.watch_events(request).await })
     }
 
     fn advance(&mut self, item: &v1::Event) {
@@ -221,11 +210,8 @@ impl ServerStreaming for v1::WatchEventsRequest {
 impl ServerStreaming for v1::AwaitRequest {
     type Item = v1::Progress;
 
-    async fn send(
-        mut admin: AdminClient<Channel>,
-        request: Request<Self>,
-    ) -> Result<Response<Streaming<v1::Progress>>, Status> {
-        admin.r#await(request).await
+    fn send(mut admin: AdminClient<Channel>, request: Request<Self>) -> Answering<Streaming<v1::Progress>> {
+        Box::pin(async move { admin.r#await(request).await })
     }
 
     fn advance(&mut self, _item: &v1::Progress) {}

@@ -18,6 +18,7 @@ mod stream;
 mod tls_tests;
 
 use std::{
+    any::Any,
     collections::BTreeSet,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
@@ -25,9 +26,9 @@ use std::{
 
 use futures::channel::mpsc::{self, UnboundedSender};
 use tokio::{sync::OnceCell, time::Instant};
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
-pub use call::{Retry, ServerStreaming, Unary};
+pub use call::{Answering, Retry, ServerStreaming, Unary};
 pub use channel::{Channel, channel};
 pub use members::MemberStore;
 pub use restore::RestoreSnapshot;
@@ -62,6 +63,11 @@ const SILENCE: Duration = Duration::from_secs(1);
 
 /// The largest accepted answer in bytes: all topologies of the largest measured installation, with a margin.
 const MAX_ANSWER: usize = 256 << 20;
+
+/// Attempts don't depend on the type of the answer, so their code is compiled once for all requests.
+type AnyAnswer = Box<dyn Any + Send>;
+/// Sends a request that has this much time left.
+type Sender<'a> = &'a (dyn Fn(AdminClient<Channel>, Duration) -> Answering<AnyAnswer> + Sync);
 
 /// The generated client over a channel (see [`Security::endpoint`]), as all callers of a replica set it up.
 pub fn admin(channel: Channel) -> AdminClient<Channel> {
@@ -205,12 +211,26 @@ impl Client {
         self.try_all(Retry::ReadOnly, Duration::ZERO, send).await
     }
 
-    async fn try_all<T, F: Future<Output = Result<Response<T>, Status>>>(
+    async fn try_all<T: Send + 'static>(
         &self,
         retry: Retry,
         work: Duration,
-        send: impl Fn(AdminClient<Channel>, Duration) -> F,
+        send: impl Fn(AdminClient<Channel>, Duration) -> Answering<T> + Sync,
     ) -> Result<T, Failure> {
+        let send: Sender<'_> = &|admin, time_left| {
+            let answering = send(admin, time_left);
+            Box::pin(async { Ok(answering.await?.map(|answer| Box::new(answer) as AnyAnswer)) })
+        };
+        let answer = self.first_answer(retry, work, send).await?;
+        Ok(*answer.downcast().expect("each answer comes from `send`"))
+    }
+
+    async fn first_answer(
+        &self,
+        retry: Retry,
+        work: Duration,
+        send: Sender<'_>,
+    ) -> Result<AnyAnswer, Failure> {
         let (overdue, requests) = mpsc::unbounded();
         tokio::select! {
             biased;
@@ -219,13 +239,13 @@ impl Client {
         }
     }
 
-    async fn ask_in_rounds<T, F: Future<Output = Result<Response<T>, Status>>>(
+    async fn ask_in_rounds(
         &self,
         retry: Retry,
         work: Duration,
-        send: impl Fn(AdminClient<Channel>, Duration) -> F,
-        overdue: UnboundedSender<Overdue<F>>,
-    ) -> Result<T, Failure> {
+        send: Sender<'_>,
+        overdue: UnboundedSender<Overdue>,
+    ) -> Result<AnyAnswer, Failure> {
         let timeout = self.config.timeout + work;
         let start = Instant::now();
         let deadline = start + timeout;

@@ -2,10 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
 use super::{
-    Channel,
+    Answering, Channel,
     call::{REPLICAS, Retry, Unary},
 };
 use crate::v1::{self, AdminClient};
@@ -36,11 +36,10 @@ impl Unary for RestoreSnapshot {
         REPLICAS
     }
 
-    async fn send(
-        mut admin: AdminClient<Channel>,
-        request: Request<Self>,
-    ) -> Result<Response<Self::Answer>, Status> {
-        let request = request.map(|file| tokio_stream::iter(file.pieces()));
-        admin.restore_snapshot(request).await
+    fn send(mut admin: AdminClient<Channel>, request: Request<Self>) -> Answering<Self::Answer> {
+        Box::pin(async move {
+            let request = request.map(|file| tokio_stream::iter(file.pieces()));
+            admin.restore_snapshot(request).await
+        })
     }
 }

@@ -22,6 +22,7 @@ use std::{
 use asterism_model::{NodeId, chain};
 use batches::Batches;
 use depositions::Depositions;
+use futures::future::BoxFuture;
 pub use report::{Applied, Leadership, MemberStatus, Peer, Proposed, Role, Status, View};
 use tokio::{
     sync::{Semaphore, watch as channel},
@@ -97,7 +98,15 @@ impl Replica {
     ///
     /// # Errors
     /// The configuration or the data directory is refused; the sentence says why and what would be valid.
-    pub async fn start(config: ReplicaConfig, peers: Arc<dyn PeerConnector>) -> Result<Self, StartError> {
+    pub fn start(
+        config: ReplicaConfig,
+        peers: Arc<dyn PeerConnector>,
+    ) -> BoxFuture<'static, Result<Self, StartError>> {
+        // The code of an unboxed future, here all of openraft, is compiled again in each crate that awaits it.
+        Box::pin(Self::open(config, peers))
+    }
+
+    async fn open(config: ReplicaConfig, peers: Arc<dyn PeerConnector>) -> Result<Self, StartError> {
         let raft_config = config.validate()?;
         peers.verify_own(config.node).map_err(|problem| StartError::Config {
             key: "tls.cert",

@@ -11,21 +11,27 @@ read -ra compiler <<<"${CXX:-g++}"
 read -ra user_flags <<<"${CXXFLAGS:-}"
 # The definitions are those of the crate's build.rs for Linux. Compare them when the crate is updated.
 flags=(
-    -std=c++20 -O1 -w -pipe -fPIC -fno-semantic-interposition -ffunction-sections -fdata-sections -include cstdint
+    -std=c++20 -Og -w -pipe -fPIC -fno-semantic-interposition -ffunction-sections -fdata-sections -include cstdint
     -I. -Irocksdb -Irocksdb/include
     -DNDEBUG -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX
     -DROCKSDB_SCHED_GETCPU_PRESENT -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT -DROCKSDB_RANGESYNC_PRESENT
     "${user_flags[@]}"
 )
-# Neither the database nor its C interface refers to these files.
-unused='^(tools/|test_util/transaction|utilities/(blob_db|cassandra|fault_injection|persistent_cache|simulator_cache))'
-units=8
-memory_per_unit_kb=2000000
+# Only functions that Asterism does not call refer to these files, and the linker drops those functions. If it reports
+# an undefined symbol of RocksDB, take that symbol's file off this list.
+unused=(
+    tools/ test_util/transaction db/{experimental,repair} table/{external_table,sst_file_dumper,sst_file_reader}
+    utilities/{agg_merge,backup,blob_db,cache_dump,cassandra,checkpoint,copy_engine,debug,env_mirror,fault_injection}
+    utilities/{option_change_migration,persistent_cache,secondary_index,simulator_cache,sorted_run_builder}
+    utilities/transactions/{lock,optimistic,pessimistic,transaction_,write_}
+)
+units=6
+memory_per_unit_kb=2500000
 
 main() {
     local version key library
     version=$(sed -n '/^name = "librocksdb-sys"/{n;s/^version = "\(.*\)"/\1/p}' Cargo.lock)
-    key=$({ "${compiler[@]}" --version | sed -n 1p && echo "$(uname -m) ${flags[*]} $unused $units"; } | sha256sum)
+    key=$({ "${compiler[@]}" --version | sed -n 1p && echo "$(uname -m) ${flags[*]} ${unused[*]} $units"; } | sha256sum)
     library=${XDG_CACHE_HOME:-${HOME:-$PWD/target}/.cache}/asterism-rocksdb/$version-${key:0:16}
     mkdir -p "$library"
     # Another clone may be compiling the same library.
@@ -62,7 +68,7 @@ print(next(p["manifest_path"] for p in json.load(sys.stdin)["packages"] if p["na
 
 # The units have equal sizes. Neighbours in the list share a unit, because they instantiate the same templates.
 write_units() {
-    grep -Ev "$unused|^$" rocksdb_lib_sources.txt | sed 's,^,rocksdb/,; s,.*/build_version,build_version,' |
+    grep -Ev "^($(IFS='|'; echo "${unused[*]}"))|^$" rocksdb_lib_sources.txt | sed 's,^,rocksdb/,; s,.*/build_version,build_version,' |
         xargs stat --format '%s %n' | awk -v work="$1" -v units=$units '
             { start[NR] = total; file[NR] = $2; total += $1 }
             END {

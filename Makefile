@@ -16,15 +16,19 @@ VM_TOOLS := libvirt-daemon libvirt-daemon-driver-qemu optional:libvirt-daemon-dr
 
 # For the tests of `asterctl web`, the HTTP API, the packages, and of certificates after years.
 CLIENTS := chromium chromium-driver python3-venv dpkg-dev rpm libfaketime
+EXTERNAL := $(EMULATION) $(VM_TOOLS) $(CLIENTS) etcd-server etcd-client
 # For .ci/lint-scripts.sh.
 LINTERS := shellcheck python3-venv
+
+# The number of cases of each property test in `make test`. Empty: as many as the test asks for, mostly 256.
+PROPTEST_CASES ?= 32
 
 # The cargo profile of the programs in packages. PROFILE=dev is quicker, for trying the packages.
 PROFILE := dist
 PACKAGED := $(or $(CARGO_TARGET_DIR),target)/$(patsubst dev,debug,$(PROFILE))
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build deb rpm npm demo check test test-external test-all upgrade-test install-test first-ping-test host-test e2e-kernel lint audit fmt bench cost chaos chaos-long chaos-self-test fuzz
+.PHONY: help setup build deb rpm npm demo check test test-lab test-external test-all soak upgrade-test install-test first-ping-test host-test e2e-kernel lint audit fmt bench cost chaos chaos-long chaos-self-test fuzz
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -51,21 +55,32 @@ npm: ## build the npm archive of the plugin for Xen Orchestra, in target/npm
 # With --examples, cargo selects the features that the tests need, so `make test` reuses this build.
 # Status 75 means that the machine was too busy for some steps, which the demo has said.
 demo: setup ## run three controllers and nine hosts in the laboratory, and inject failures
-	cargo build --workspace --bins --examples --locked
+	cargo build --workspace --bin asterismd --bin asterctl --bin asterism-lab --examples --locked
 	@$(or $(CARGO_TARGET_DIR),target)/debug/asterism-lab demo || { [ $$? = 75 ] && [ -z "$$CI" ]; }
 
 check: lint ## run lint and the tests that need no laboratory
-	.ci/test.sh --quick
+	PROPTEST_CASES=$(PROPTEST_CASES) .ci/test.sh --quick
 
-test: setup ## run all tests of Asterism itself, including the laboratory
-	.ci/test.sh
+test: setup ## run the pure tests, the components, and each feature once on real switches; works on a busy machine
+	PROPTEST_CASES=$(PROPTEST_CASES) .ci/test.sh
 
-test-external: lint ## run lint and the tests that need other systems: Chromium, libvirt, an emulated kernel, ...
-	@.ci/setup.sh $(EMULATION) $(VM_TOOLS) $(CLIENTS) etcd-server etcd-client
+test-lab: setup ## run the other tests on real switches, which judge times and duplicates; needs an idle machine
+	.ci/test.sh --lab
+
+test-external: lint ## run lint and the tests that need other software: Chromium, libvirt, an emulated kernel, ...
+	@.ci/setup.sh $(EXTERNAL)
 	.ci/test.sh --external
 
-test-all: test ## run test and test-external, as CI does
-	@$(MAKE) --no-print-directory test-external
+test-all: PROPTEST_CASES =
+test-all: test ## run these three, the slow tests and 3,000 fixed seeds, as CI does
+	@.ci/setup.sh $(EXTERNAL) $(LINTERS)
+	.ci/test.sh --rest
+
+soak: build ## search for new faults with fresh seeds and long chaos: an hour; SECONDS=N sets the time of its two longest parts
+	seed=$$(date +%s) && echo "PROPTEST_RNG_SEED=$$seed" && PROPTEST_RNG_SEED=$$seed PROPTEST_CASES=1000 .ci/test.sh --quick
+	cargo run --release --bin asterism-chaos -- sim --fresh $(or $(SECONDS),1200)
+	seed=$$(date +%s) && cargo run --release --bin asterism-chaos -- protocol --seeds $$seed..$$((seed + 200))
+	cargo run --release --bin asterism-chaos -- run --for $(or $(SECONDS),1200)
 
 upgrade-test: setup ## test a rolling upgrade and rollback while VMs send traffic: make upgrade-test FROM=COMMIT
 	chaos-tests/releases/upgrade-test.sh $(FROM)

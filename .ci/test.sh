@@ -1,158 +1,112 @@
 #!/usr/bin/env bash
 # Runs tests, in the same way with and without CI. A test without a verdict says why, and fails if CI is set.
 #
-#   test.sh             all tests that need only the packages of `make demo`
-#   test.sh --quick     the same without the laboratory
-#   test.sh --external  the tests that need other systems, and a short run of the benchmarks
+#   test.sh             pure tests, components, and the basic tests on real switches; any load is fine
+#   test.sh --quick     the same without real switches
+#   test.sh --lab       the other tests of the laboratory, which judge times and duplicates
+#   test.sh --external  the tests that need other software, and a short run of the benchmarks
+#   test.sh --rest      all that the first form leaves out: those two, the slow tests, and lint
 #
-# Tests with real timers run in the foreground. The compiler and pure computation run beside them at idle priority.
+# This script selects the tests. .config/nextest.toml says how many of them run at once.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-# A laboratory needs about half a core. More of them would starve each other's switches.
-laboratories=$(($(nproc) + 1))
-computing='^(asterism_)?(model|planner|simulation)$'
+# Sets of tests, in nextest's filter language.
+laboratory='(binary(/^lab$/) | binary(/^chaos$/) & test(/^process::/))'
+computing="(package(/^asterism-(model|planner|simulation|chaos)$/) - $laboratory)"
+first='(kind(lib) | binary(/^(model|planner|simulation)$/))'
+basic='test(/::basic_/)'
+exclusive='test(/::exclusive_/)'
+external='test(/::external_/)'
+slow='test(/::slow_/)'
+
+export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-1}
+[ -n "${PROPTEST_CASES:-}" ] || unset PROPTEST_CASES
 # Shrinking a case that never comes to rest would take hours, in which nothing is reported.
 export PROPTEST_MAX_SHRINK_TIME=60000
-# The directory and the file of each test program, by its name.
-declare -A directory program
+export RUSTC_WRAPPER=${RUSTC_WRAPPER-$PWD/.ci/rustc-wrapper.sh}
+programs=${CARGO_TARGET_DIR:-target}/debug
 
 main() {
+    nextest=$(.ci/nextest.sh)
     logs=$(mktemp -d)
     export ASTERISM_SKIPPED_TESTS=$logs/skipped
     touch "$logs"/{skipped,failed,results}
     trap 'stop_children $$; rm -r "$logs"' EXIT
     case "$*" in
-        "") build --test lab; compute & laboratory; components ;;
-        --quick) build --tests; compute & components ;;
-        --external) build --tests; external ;;
-        *) echo "test.sh: unknown argument \`$*\`; expected --quick, --external or none" >&2; exit 2 ;;
+        "") first_pure_then "$basic | not $laboratory" ;;
+        --quick) first_pure_then "not $laboratory" ;;
+        --lab) build --tests; timed "$laboratory - $basic - $external" ;;
+        --external) build --tests; kernel; timed "$external"; scripts; benchmarks ;;
+        --rest) rest ;;
+        *) echo "test.sh: unknown argument \`$*\`; expected --quick, --lab, --external, --rest or none" >&2; exit 2 ;;
     esac
     wait
     echo "== done in $SECONDS s"
     cat "$logs/skipped" "$logs/failed"
-    awk -v skipped="$(grep -c 'NO VERDICT' "$logs/skipped")" '{ passed += $4; failed += $6 }
-        END { printf "%d passed, %d failed, %d skipped\n", passed - skipped, failed, skipped }' "$logs/results"
+    awk -v skipped="$(grep -c 'NO VERDICT' "$logs/skipped")" '{ run += $1; passed += $4 }
+        END { printf "%d passed, %d failed, %d skipped\n", passed - skipped, run - passed, skipped }' "$logs/results"
     [ ! -s "$logs/failed" ]
 }
 
-# Always selects the whole workspace: cargo would compile some dependencies again for a part of it.
-build() {
-    local name manifest file messages=$logs/build-$BASHPID
-    RUSTC_WRAPPER=${RUSTC_WRAPPER-$PWD/.ci/rustc-wrapper.sh} \
-        cargo build --workspace --bins "$@" --locked --message-format json-render-diagnostics >"$messages"
-    while IFS=$'\t' read -r name manifest file; do
-        directory[$name]=${manifest%/*} program[$name]=$file
-    done < <(jq -r 'select(.profile.test) | [.target.name, .manifest_path, .executable] | @tsv' "$messages")
-    echo "== built $* after $SECONDS s"
+# The pure tests answer while the others are compiled.
+first_pure_then() {
+    build --lib --test model --test planner --test simulation
+    tests "pure tests" "$first - $slow" &
+    build --tests
+    wait
+    tests "components and features" "($1) - $first - $slow - $external"
 }
 
-compute() {
-    local name
+# Tests with real timers leave much of the processors idle. Work without timers gets only that part.
+rest() {
+    build --tests
+    when_idle lint_and_kernel &
+    when_idle tests "long simulations" "$slow & $computing" &
+    timed "($laboratory | $external | $slow) - $basic - $computing"
+    scripts
+    benchmarks
+}
+
+when_idle() {
     chrt --idle --pid 0 $BASHPID
-    build --tests --quiet
-    for name in "${!program[@]}"; do
-        [[ ! $name =~ $computing ]] || tests "$name" --skip external_
-    done
-    tests chaos --skip process:: --skip external_
+    "$@"
 }
 
-# Each lane runs one laboratory at a time. Scenarios are the heaviest tests, so only the first lane starts with them,
-# and one lane waits until they have ended. Switches that starve duplicate frames, which no load excuses.
-laboratory() {
-    local lane delayed lanes=() scenarios others
-    tests lab --test-threads "$(nproc)" exclusive_ --skip external_
-    scenarios=$(list_shared_tests scenarios::)
-    others=$(list_shared_tests --skip scenarios::)
+lint_and_kernel() {
+    check .ci/lint.sh
+    kernel
+}
+
+# The kernel datapath with real IPsec, in an emulated machine.
+kernel() {
+    ASTERISM_BIN_DIR=$programs check chaos-tests/kernel/run.sh features
+    ASTERISM_BIN_DIR=$programs check chaos-tests/kernel/run.sh short
+}
+
+timed() {
+    tests "tests that allow no loss" "($1) & $exclusive" --no-tests pass
     # A switch that a packet wakes then lets the sender finish, and forwards several packets at once.
     chrt --batch --pid 0 $$
-    {
-        run_unclaimed "$scenarios"
-        run_unclaimed "$others" &
-        delayed=$!
-        # This waits for the build in the background.
-        build --tests
-        tests chaos --test-threads 1 process:: --skip external_
-        run_unclaimed "$others"
-        wait "$delayed"
-    } &
-    lanes+=($!)
-    for ((lane = 2; lane < laboratories; lane++)); do
-        run_unclaimed "$others $scenarios" &
-        lanes+=($!)
-    done
-    for lane in "${lanes[@]}"; do
-        wait "$lane"
-    done
+    tests "tests with real timers" "($1) - $exclusive"
     chrt --other --pid 0 $$
-    build --tests
 }
 
-list_shared_tests() {
-    "${program[lab]}" --list --skip exclusive_ --skip external_ "$@" | sed -n 's/: test$//p'
-}
-
-# Runs those of the named laboratory tests that no other lane has started.
-run_unclaimed() {
-    local name
-    for name in $1; do
-        if mkdir "$logs/$name" 2>/dev/null; then
-            tests lab --exact "$name"
-        elif [ ! -d "$logs/$name" ]; then
-            echo "test.sh: can't create $logs/$name" >&2
-            exit 1
-        fi
-    done
-}
-
-# These tests wait most of the time, so they run in two sequences of about equal length.
-components() {
-    local name
-    {
-        tests daemon --test-threads 3 --skip external_
-        # Each of these starts three replicas several times.
-        tests cli --test-threads 2 recovery:: --skip external_
-        tests raft --test-threads 6 --skip external_
-    } &
-    for name in "${!program[@]}"; do
-        [[ $name =~ $computing|^(lab|chaos|daemon|cli|raft)$ ]] || tests "$name" --test-threads 4 --skip external_
-    done
-    tests cli --test-threads 4 --skip recovery:: --skip external_
-}
-
-external() {
-    local release seeds=(cargo test --release --package asterism-simulation --test simulation --locked)
-    benchmarks
-    tests chaos process::external_
-    # More seeds, and the bugs that are planted to test the simulations themselves.
-    tests chaos external_ --skip process::
-    tests simulation external_
-    # 3,000 new seeds find a failure that occurs once in 1,000 with a probability of 95 %.
-    check env SIMULATION_SEEDS=3000 chrt --idle 0 "${seeds[@]}" fresh:: -- --nocapture &
-    tests cli external_ --skip alarm_kinds::
-    # These wait most of the time.
-    tests cli --test-threads 4 alarm_kinds::
-    tests daemon external_
+scripts() {
+    local release
     check chaos-tests/releases/system-files.sh
-    tests lab --test-threads 2 external_exclusive_
-    tests lab --test-threads 2 external_ --skip exclusive_
     check chaos-tests/xen-orchestra/run.sh
     # An older and a newer Open vSwitch than that of Debian 12.
     for release in bullseye trixie; do
         check chaos-tests/lab/open-vswitch.sh $release centers::
     done
-    # The kernel datapath with real IPsec, in an emulated machine.
-    check env ASTERISM_BIN_DIR="${CARGO_TARGET_DIR:-target}/debug" chaos-tests/kernel/run.sh short
 }
 
-# Runs the affordable benchmarks for a moment, on an otherwise idle machine. Their figures are not judged.
+# Runs the affordable benchmarks for a moment. Their figures are not judged.
 benchmarks() {
-    local lab=${CARGO_TARGET_DIR:-target}/debug/asterism-lab name
-    build --bench scale --bench cost --bench waits --bench web
-    tests cost --seconds 1 --clients 1 --kills 1 --out "$logs/cost"
-    for name in scale waits web; do
-        tests $name
-    done
+    local lab=$programs/asterism-lab
+    check cargo test --workspace --locked --bench cost -- --seconds 1 --clients 1 --kills 1 --out "$logs/cost"
+    check cargo test --workspace --locked --no-fail-fast --bench scale --bench waits --bench web
     check "$lab" scale --pools 2 --hosts 2 --steady 5
     check "$lab" shapes idle --hosts 6 --rounds 1
     check "$lab" shapes traffic --rounds 1
@@ -161,10 +115,18 @@ benchmarks() {
     check "$lab" sharing conversions --rounds 1
 }
 
-# tests PROGRAM ARGUMENT...: runs a test program as cargo does.
+# Always selects the whole workspace: cargo would compile some dependencies again for a part of it. With the list of
+# the programs, nextest does not wait for another cargo that is running.
+build() {
+    built=$(mktemp -p "$logs")
+    "$nextest" nextest list --workspace "$@" --locked --list-type binaries-only --message-format json >"$built"
+    echo "== built $* after $SECONDS s"
+}
+
+# tests TITLE FILTER [OPTION...]
 tests() {
-    local title="tests $*" here=${directory[$1]}
-    check env --chdir "$here" CARGO_MANIFEST_DIR="$here" "${program[$1]}" "${@:2}"
+    local title=$1
+    check "$nextest" nextest run --binaries-metadata "$built" --test-threads $((3 * $(nproc))) --filterset "${@:2}"
 }
 
 # Runs a command whose failure is reported at the end. Commands in the background print when they have ended.
@@ -172,14 +134,13 @@ check() {
     local title=${title:-$*} log=$logs/$BASHPID start=$SECONDS status=0
     if [ $BASHPID = $$ ]; then
         echo "== $title"
-        timeout --foreground 1h "$@" 2>&1 | tee "$log" || status=$?
+        timeout --foreground 2h "$@" 2>&1 | tee "$log" || status=$?
     else
-        timeout --foreground 1h "$@" >"$log" 2>&1 || status=$?
-        [[ $status -eq 0 && $title = *--exact* ]] || echo "== in the background: $title"$'\n'"$(<"$log")"
+        timeout --foreground 2h "$@" >"$log" 2>&1 || status=$?
+        echo "== in the background: $title"$'\n'"$(<"$log")"
     fi
     echo "== $title took $((SECONDS - start)) s"
-    # The output of a failed laboratory test contains a result line of its own.
-    grep '^test result:' "$log" | tail -n 1 >>"$logs/results" || true
+    grep -oE '[0-9]+ tests? run: [0-9]+ passed' "$log" >>"$logs/results" || true
     if [ $status -ne 0 ]; then
         echo "== FAILED: $title"
         grep -A 1 --no-group-separator -e ' panicked at ' -e '^✖ ' "$log" | cut -c -300 || true

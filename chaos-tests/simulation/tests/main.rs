@@ -3,5 +3,5 @@
 #![allow(clippy::unwrap_used)]
 
 mod broadcast;
-mod fresh;
 mod promises;
+mod seeds;

@@ -1,19 +1,27 @@
-//! Runs new seeds. CI runs thousands, optimised (.ci/test.sh).
+//! Runs many seeds, always the same. `make soak` searches with new ones.
 
 use std::thread;
 
 use asterism_simulation::{
-    batch::{Order, fresh_seed, run_all},
+    batch::{Order, run_all},
     sim::{Options, Report},
 };
 
-/// The default number of seeds.
-const FEW: u64 = 6;
+/// Seeds up to 1,000 have no firewalls.
+const FIRST: u64 = 1_000_000;
 
 #[test]
-fn fresh_seeds_keep_every_promise() {
-    let count = std::env::var("SIMULATION_SEEDS").map_or(FEW, |count| count.parse().unwrap());
-    let first = fresh_seed();
+fn a_few_seeds_keep_every_promise() {
+    assert_kept(FIRST, 6);
+}
+
+/// They find a fault that shows once in 1,000 seeds with a probability of 95 %.
+#[test]
+fn slow_3000_seeds_keep_every_promise() {
+    assert_kept(FIRST + 6, 3000);
+}
+
+fn assert_kept(first: u64, count: u64) {
     let order = Order {
         seeds: first..=first + count - 1,
         jobs: thread::available_parallelism().map_or(1, usize::from),

@@ -4,4 +4,5 @@
 
 mod broadcast;
 mod promises;
+mod regressions;
 mod seeds;

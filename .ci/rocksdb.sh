@@ -15,6 +15,8 @@ flags=(
     -I. -Irocksdb -Irocksdb/include
     -DNDEBUG -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX
     -DROCKSDB_SCHED_GETCPU_PRESENT -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT -DROCKSDB_RANGESYNC_PRESENT
+    # xxHash asks for this with -Og, which cannot inline its functions.
+    -DXXH_NO_INLINE_HINTS=1
     "${user_flags[@]}"
 )
 # Only functions that Asterism does not call refer to these files, and the linker drops those functions. If it reports

@@ -12,9 +12,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 # Sets of tests, in nextest's filter language.
-laboratory='(binary(/^lab$/) | binary(/^chaos$/) & test(/^process::/))'
+laboratory='(binary(=lab) | binary(=chaos) & test(/^process::/))'
 computing="(package(/^asterism-(model|planner|simulation|chaos)$/) - $laboratory)"
-first='(kind(lib) | binary(/^(model|planner|simulation)$/))'
 basic='test(/::basic_/)'
 exclusive='test(/::exclusive_/)'
 external='test(/::external_/)'
@@ -34,10 +33,10 @@ main() {
     touch "$logs"/{skipped,failed,results}
     trap 'stop_children $$; rm -r "$logs"' EXIT
     case "$*" in
-        "") first_pure_then "$basic | not $laboratory" ;;
-        --quick) first_pure_then "not $laboratory" ;;
-        --lab) build --tests; timed "$laboratory - $basic - $external" ;;
-        --external) build --tests; kernel; timed "$external"; scripts; benchmarks ;;
+        "") build; tests "pure tests, components and features" "($basic | not $laboratory) - $slow - $external" ;;
+        --quick) build; tests "pure tests and components" "not ($laboratory | $slow | $external)" ;;
+        --lab) build; timed "$laboratory - $basic - $external" ;;
+        --external) build; kernel; timed "$external"; scripts; benchmarks ;;
         --rest) rest ;;
         *) echo "test.sh: unknown argument \`$*\`; expected --quick, --lab, --external, --rest or none" >&2; exit 2 ;;
     esac
@@ -49,18 +48,9 @@ main() {
     [ ! -s "$logs/failed" ]
 }
 
-# The pure tests answer while the others are compiled.
-first_pure_then() {
-    build --lib --test model --test planner --test simulation
-    tests "pure tests" "$first - $slow" &
-    build --tests
-    wait
-    tests "components and features" "($1) - $first - $slow - $external"
-}
-
 # Tests with real timers leave much of the processors idle. Work without timers gets only that part.
 rest() {
-    build --tests
+    build
     when_idle lint_and_kernel &
     when_idle tests "long simulations" "$slow & $computing" &
     timed "($laboratory | $external | $slow) - $basic - $computing"
@@ -104,9 +94,12 @@ scripts() {
 
 # Runs the affordable benchmarks for a moment. Their figures are not judged.
 benchmarks() {
-    local lab=$programs/asterism-lab
-    check cargo test --workspace --locked --bench cost -- --seconds 1 --clients 1 --kills 1 --out "$logs/cost"
-    check cargo test --workspace --locked --no-fail-fast --bench scale --bench waits --bench web
+    local lab=$programs/asterism-lab name
+    cargo build --workspace --bins --bench={cost,scale,waits,web} --locked --message-format json-render-diagnostics >"$logs/benches"
+    benchmark cost --seconds 1 --clients 1 --kills 1 --out "$logs/cost"
+    for name in scale waits web; do
+        benchmark $name
+    done
     check "$lab" scale --pools 2 --hosts 2 --steady 5
     check "$lab" shapes idle --hosts 6 --rounds 1
     check "$lab" shapes traffic --rounds 1
@@ -115,18 +108,26 @@ benchmarks() {
     check "$lab" sharing conversions --rounds 1
 }
 
+# benchmark NAME [ARGUMENT...]: runs it in the directory of its crate, as cargo does.
+benchmark() {
+    local title="benchmark $1" manifest program
+    IFS=$'\t' read -r manifest program < <(
+        jq -r --arg name "$1" 'select(.target.name == $name) | [.manifest_path, .executable] | @tsv' "$logs/benches"
+    )
+    check env --chdir "${manifest%/*}" CARGO_MANIFEST_DIR="${manifest%/*}" "$program" "${@:2}"
+}
+
 # Always selects the whole workspace: cargo would compile some dependencies again for a part of it. With the list of
 # the programs, nextest does not wait for another cargo that is running.
 build() {
-    built=$(mktemp -p "$logs")
-    "$nextest" nextest list --workspace "$@" --locked --list-type binaries-only --message-format json >"$built"
-    echo "== built $* after $SECONDS s"
+    "$nextest" nextest list --workspace --locked --list-type binaries-only --message-format json >"$logs/built"
+    echo "== built after $SECONDS s"
 }
 
 # tests TITLE FILTER [OPTION...]
 tests() {
     local title=$1
-    check "$nextest" nextest run --binaries-metadata "$built" --test-threads $((3 * $(nproc))) --filterset "${@:2}"
+    check "$nextest" nextest run --binaries-metadata "$logs/built" --test-threads $((3 * $(nproc))) --filterset "${@:2}"
 }
 
 # Runs a command whose failure is reported at the end. Commands in the background print when they have ended.

@@ -1,7 +1,7 @@
 //! Secrets in the replicated state. They are encrypted with the cluster key, which is never in the log.
 //!
-//! The daemon encrypts and decrypts them (`asterismd/src/keys/secrets.rs`). The state knows the owner and the key
-//! of each. **A new kind of secret** needs a variant of [`SecretOwner`] and a line in
+//! The daemon encrypts and decrypts them (`asterismd/src/keys/secrets.rs`). The state knows the owner and the
+//! key of each. **A new kind of secret** needs a variant of [`SecretOwner`] and a line in
 //! [`NetworkState::secrets`] and in `secrets_mut`; key rotation then covers it.
 
 use std::fmt;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
     BfdState, BondMode, BridgeOwner, Guard, HostDiff, HostId, NetworkId, ObservedBridge, ObservedHost,
-    ObservedInterface, ObservedPort, Outcome, PortRole, Qinq, RowUuid, Shared, Stamp, StoredFence,
-    TargetPort, Tunnel,
+    ObservedInterface, ObservedPort, Outcome, PortChange, PortRole, Qinq, RowUuid, Shared, Stamp,
+    StoredFence, TargetPort, Tunnel,
     target::{is_carrier_network, tunnel_name, tunnel_peer},
     trunk::{MAC_TABLE_SIZE, is_trunk},
 };
@@ -44,11 +44,21 @@ pub struct FakeHost {
     pub lag: usize,
     /// Rows of ours that were ever written.
     pub writes: usize,
+    /// Those of them that were written only to flush a port.
+    pub flush_writes: usize,
     /// How often the learned addresses of each port were flushed.
     pub forgotten: BTreeMap<RowUuid, usize>,
     /// The latest leader that ever claimed it. The host itself forgets that when it is emptied.
     pub last_epoch: u64,
     last_row: u128,
+}
+
+/// How many of these changes do nothing but flush a port.
+pub fn flushes_in(diff: &HostDiff) -> usize {
+    let is_flush = |it: &&PortChange| {
+        **it == PortChange { forgets: true, ..PortChange::none(it.port, &it.name, it.network) }
+    };
+    diff.change_ports.iter().filter(is_flush).count() + diff.flush_link_ends.len()
 }
 
 impl FakeHost {
@@ -64,6 +74,7 @@ impl FakeHost {
             earlier: Vec::new(),
             lag: 3,
             writes: 0,
+            flush_writes: 0,
             forgotten: BTreeMap::new(),
             last_epoch: 0,
             // Row uuids differ between hosts, so that a diff of one host is refused by another.
@@ -133,6 +144,7 @@ impl FakeHost {
                     self.rows.lags = true;
                 }
                 self.writes += diff.len();
+                self.flush_writes += flushes_in(diff);
                 self.raise(stamp);
                 Outcome::Applied
             }

@@ -6,11 +6,12 @@
 //! n1 is at p1=a+b>b~a p2=d+e                moves in progress: > marks the next center or pool, ~ a drained host,
 //!                                           ~~ of its standby alone
 //! p1/a +br +b +^p2/d -c ~^e !f ~g(drained)  the tunnels of one host, named by their peers: + new, - gone, ~ changed in
-//!                                           place, ! removed and added again, ? learned MAC addresses flushed;
+//!                                           place, ! removed and added again;
 //!                                           ^ leads toward the root; br is the bridge, link its link to
 //!                                           a trunk; [n1] is the trunk whose oldest member is n1
 //! p1/b goes by c, no longer by a            another member of its bond is in use
 //! 5 transactions, 9 rows, 6 claims, 0.5s    the time is that of the last write or election, since the verb
+//! ...; 4 flushes                            further transactions, which only flush learned MAC addresses
 //! report: ..  waits: ..  n1: whole ..       findings, pending waits, and which running hosts are connected
 //! ```
 
@@ -53,8 +54,6 @@ struct Tunnel {
     interface: RowUuid,
     leads_up: bool,
     is_drained: bool,
-    /// How often the addresses learned on its port were cleared.
-    forgotten: usize,
     /// All the rest that may be changed in place.
     rest: String,
 }
@@ -76,7 +75,7 @@ impl Snapshot {
         }
         Self {
             hosts: world.hosts.iter().map(|(host, it)| (*host, rows(it))).collect(),
-            writes: world.hosts.values().map(|it| it.writes).sum(),
+            writes: world.hosts.values().map(|it| it.writes - it.flush_writes).sum(),
             names,
             active: world
                 .hosts
@@ -108,7 +107,6 @@ fn rows(host: &FakeHost) -> BTreeMap<NetworkId, Rows> {
                     interface: *row,
                     leads_up: port.is_protected == Some(true),
                     is_drained: interface.bfd.contains_key("cpath_down"),
-                    forgotten: host.forgotten.get(uuid).copied().unwrap_or_default(),
                     rest: format!("{uuid} {} {:?} {:?}", interface.kind, interface.options, interface.bfd),
                 };
                 all.entry(network).or_default().tunnels.insert(peer, tunnel);
@@ -136,6 +134,9 @@ pub fn lines(stage: &Stage, before: &Snapshot, activity: &Activity, start: Tick)
     }
     if let Some(last) = activity.last {
         summary += &format!(", {}s", last.since(start).as_millis() as f64 / 1000.0);
+    }
+    if activity.flushes > 0 {
+        summary += &format!("; {} flushes", activity.flushes);
     }
     if activity.is_endless {
         summary += ", and does NOT come to rest";
@@ -294,8 +295,7 @@ fn changes(stage: &Stage, host: HostId, before: &Rows, after: &Rows) -> Vec<Stri
             (None, Some(_)) => "+",
             (Some(_), None) => "-",
             (Some(one), Some(other)) if one.interface != other.interface => "!",
-            (Some(one), Some(other)) if Tunnel { forgotten: other.forgotten, ..one.clone() } != *other => "~",
-            (Some(one), Some(other)) if one.forgotten != other.forgotten => "?",
+            (Some(one), Some(other)) if one != other => "~",
             (Some(_), Some(_)) | (None, None) => continue,
         };
         let arrow = if later.is_some_and(|it| it.leads_up) { "^" } else { "" };

@@ -28,7 +28,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use asterism_model::{Guard, HostId, NetworkId, Outcome, Reply};
 use asterism_planner::{Event, Tick};
-use asterism_testkit::{Delivery, World, leader::Order, model::render, world::Message};
+use asterism_testkit::{Delivery, World, host::flushes_in, leader::Order, model::render, world::Message};
 
 use super::draw;
 
@@ -61,6 +61,8 @@ pub struct Activity {
     pub refused: Vec<String>,
     /// When the last of them, or the last election, was.
     pub last: Option<Tick>,
+    /// The transactions that only flush ports. They count nowhere else.
+    pub flushes: usize,
     pub is_endless: bool,
 }
 
@@ -269,12 +271,15 @@ impl Stage {
         };
         let entries = self.world.log.len();
         self.world.deliver(delivery);
+        let is_flush =
+            matches!(&order, Some((_, Order::Transact(_, diff))) if flushes_in(diff) == diff.len());
         match &order {
             Some((_, Order::Claim(_))) => activity.claims += 1,
+            Some((_, Order::Transact(..))) if is_flush => activity.flushes += 1,
             Some((_, Order::Transact(..))) => activity.transactions += 1,
             None => {}
         }
-        if order.is_some() || self.world.log.len() > entries {
+        if order.is_some() && !is_flush || self.world.log.len() > entries {
             activity.last = Some(self.world.now);
         }
         if let (Some((host, _)), Some(Message::Event { event: Event::Transacted { outcome, .. }, .. })) =

@@ -62,7 +62,7 @@ fn a_network_converts_in_both_directions_and_keeps_its_vni() {
         1 networks, 6 hosts, 15 links
     "#]],
     );
-    assert_eq!(flushes(&world, "p2/f"), 2, "once for each key");
+    assert_eq!(flushes(&world, "p2/f"), 6, "with each key, and after each new path");
     convert(&mut world, "stars");
     world.check_healed();
     check(
@@ -99,7 +99,8 @@ fn a_new_bond_is_blocked_until_the_switch_has_created_it() {
 fn a_host_that_fails_reboots_or_is_drained_changes_no_other_host() {
     let mut world = mesh();
     let (failed, other) = (host(&world, "p2/d"), host(&world, "p1/a"));
-    let writes = world.hosts[&other].writes;
+    let changes = |world: &World| world.hosts[&other].writes - world.hosts[&other].flush_writes;
+    let before = changes(&world);
     world.set_alive(failed, false);
     world.settle();
     check(
@@ -114,7 +115,7 @@ fn a_host_that_fails_reboots_or_is_drained_changes_no_other_host() {
     world.operate("disable p2/d");
     world.settle();
     world.check_healed();
-    assert_eq!(world.hosts[&other].writes, writes);
+    assert_eq!(changes(&world), before);
 }
 
 #[test]
@@ -286,10 +287,10 @@ fn each_leader_repeats_the_flush_while_a_dead_host_delays_a_conversion() {
     let mut world = world();
     world.set_alive(host(&world, "p2/e"), false);
     convert(&mut world, "mesh");
-    assert_eq!(flushes(&world, "p2/f"), 2);
+    let before = flushes(&world, "p2/f");
     world.elect();
     world.settle();
-    assert_eq!(flushes(&world, "p2/f"), 3);
+    assert_eq!(flushes(&world, "p2/f"), before + 2);
 }
 
 #[test]

@@ -102,7 +102,8 @@ impl Replica {
         config: ReplicaConfig,
         peers: Arc<dyn PeerConnector>,
     ) -> BoxFuture<'static, Result<Self, StartError>> {
-        // The code of an unboxed future, here all of openraft, is compiled again in each crate that awaits it.
+        // The code of an unboxed future, here all of openraft, is compiled again in each crate that awaits
+        // it.
         Box::pin(Self::open(config, peers))
     }
 

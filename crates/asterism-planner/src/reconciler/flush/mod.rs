@@ -39,7 +39,8 @@ use crate::{Picture, Tick, diff::Difference, evidence::View, scope::Scope, timin
 
 #[derive(Default)]
 pub struct Flushes {
-    /// The new paths that a host has shown while its switch lagged. They count again when it has applied them.
+    /// The new paths that a host has shown while its switch lagged. They count again when it has applied
+    /// them.
     unapplied: BTreeMap<HostId, BTreeSet<NetworkId>>,
     triggers: BTreeMap<Trigger, Due>,
     jobs: BTreeMap<HostId, BTreeMap<NetworkId, Jobs>>,

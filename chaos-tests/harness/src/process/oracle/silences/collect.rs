@@ -84,8 +84,8 @@ fn leaks(world: &World, arrivals: &[probe::Leak]) -> Result<Vec<Gap>> {
     Ok(leaks)
 }
 
-/// What the switches' logs and late probes show. Our own writes can stall a switch too, so a stall counts only
-/// if the control pair or a monitor was late at the same time. A frozen host is no stall.
+/// What the switches' logs and late probes show. Our own writes can stall a switch too, so a stall counts
+/// only if the control pair or a monitor was late at the same time. A frozen host is no stall.
 fn stalls(world: &World, evidence: &Evidence<'_>, faults: &[Fault]) -> Result<Vec<(Stalled, Fault)>> {
     let mut stalls = Vec::new();
     let mut busy = Vec::from_iter(faults.iter().copied().filter(|fault| fault.effect == Effect::Stall));

@@ -21,7 +21,8 @@ impl Timeline {
     pub(super) fn faults_of(&self, gap: &Gap) -> Vec<Fault> {
         let touches = |stalled: &Stalled| match stalled {
             Stalled::Pair(pair) => *pair == gap.pair,
-            // Roles are unknown, so any host of the pool may be on the path, or any host at all between pools.
+            // Roles are unknown, so any host of the pool may be on the path, or any host at all between
+            // pools.
             Stalled::Switch(host) => gap.pool(self.gateway_pool).is_none_or(|pool| pool == host.pool),
         };
         let (mut stalls, mut faults): (Vec<Fault>, Vec<Fault>) =

@@ -107,10 +107,10 @@ fn plans_that_failed_once_keep_every_promise() {
                 fault(7_370_976, 5_581, FaultKind::Dark, 21671, 12732),
             ],
         ),
-        // A live host gets the address of a removed one, while a dead host has tunnels to both.
+        // A host dies after a change of addresses.
         (
             1798298075270581,
-            ["RemoveHost", "UpdateHost"],
+            ["UpdateHost", "power-off"],
             vec![fault(5_427_638, 19_309, FaultKind::PowerOff, 21612, 65434)],
         ),
         // A conversion changes the key of a tunnel that waits with old addresses.
@@ -156,7 +156,11 @@ fn plans_that_failed_once_keep_every_promise() {
 #[test]
 fn a_tunnel_that_is_ordered_while_its_bond_is_undone_leaves_no_orphan() {
     let seed = 1798419126617808;
-    assert_kept_with_few_vms(seed, plan_of(seed, &without_sites()), &["resilience: Some(Single)"]);
+    assert_kept_with_few_vms(
+        seed,
+        plan_of(seed, &without_sites()),
+        &["standby: Some", "temporary_vni: Some"],
+    );
 }
 
 #[test]

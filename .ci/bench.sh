@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-sections=(planner vms cost waits failures moves scale networks kernel pools mesh gateway web firewall
+sections=(planner vms cost waits failures moves xcp-ng scale networks kernel pools mesh gateway web firewall
     sites-controllers sites-pools shared-{100,250,traffic,addresses,storms,conversions,kernel})
 out=target/bench
 
@@ -38,7 +38,7 @@ measure() {
         vms) cargo bench --profile dist --package asterism-planner --bench scale -- vms && time_vm_queries ;;
         cost) .ci/setup.sh etcd-server && cargo bench --profile dist --package asterismd --bench cost ;;
         waits) build && cargo bench --workspace --bench waits ;;
-        failures | moves | scale) run_scenarios "$1" ;;
+        failures | moves | xcp-ng | scale) run_scenarios "$1" ;;
         networks) .ci/setup.sh ovn-central ovn-host >&2 && print_rows in_laboratory {1,20,100}:{ovn,stars,mesh} ;;
         kernel) .ci/setup.sh mmdebstrap genext2fs >&2 && print_rows on_kernel {1,20,100}:{ovn,stars,mesh} ;;
         shared-100) .ci/setup.sh ovn-central ovn-host >&2 && print_rows in_laboratory 100:{ovn,stars,shared} ;;
@@ -150,6 +150,7 @@ run_scenarios() {
             drain.txt | detour.txt | move-* | few-hosts.txt | resilience.txt | mesh.txt) section=moves ;;
             hosts-32.txt) if [ "$(nproc)" -gt 2 ]; then section=scale; else continue; fi ;;
             hosts-* | networks-*) section=scale ;;
+            xcp-ng.txt) section=xcp-ng ;;
             *) section=failures ;;
         esac
         [ $section != "$1" ] || files+=("$file")

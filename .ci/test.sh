@@ -36,7 +36,7 @@ main() {
         "") build; tests "pure tests, components and features" "($basic | not $laboratory) - $slow - $external" ;;
         --quick) build; tests "pure tests and components" "not ($laboratory | $slow | $external)" ;;
         --lab) build; timed "$laboratory - $basic - $external" ;;
-        --external) build; kernel; timed "$external"; scripts; benchmarks ;;
+        --external) build; timed "$external"; scripts; benchmarks; kernel features; kernel short ;;
         --rest) rest ;;
         *) echo "test.sh: unknown argument \`$*\`; expected --quick, --lab, --external, --rest or none" >&2; exit 2 ;;
     esac
@@ -51,11 +51,16 @@ main() {
 # Tests with real timers leave much of the processors idle. Work without timers gets only that part.
 rest() {
     build
-    when_idle lint_and_kernel &
+    when_idle check .ci/lint.sh &
     when_idle tests "long simulations" "$slow & $computing" &
     timed "($laboratory | $external | $slow) - $basic - $computing"
+    when_idle kernel features &
+    local emulator=$!
     scripts
     benchmarks
+    # Both tests would build the same disk.
+    wait $emulator
+    kernel short
 }
 
 when_idle() {
@@ -63,15 +68,9 @@ when_idle() {
     "$@"
 }
 
-lint_and_kernel() {
-    check .ci/lint.sh
-    kernel
-}
-
 # The kernel datapath with real IPsec, in an emulated machine.
 kernel() {
-    ASTERISM_BIN_DIR=$programs check chaos-tests/kernel/run.sh features
-    ASTERISM_BIN_DIR=$programs check chaos-tests/kernel/run.sh short
+    ASTERISM_BIN_DIR=$programs check chaos-tests/kernel/run.sh "$1"
 }
 
 timed() {

@@ -15,9 +15,9 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 test=${1:-} ike=${2:-strongswan} times=${3:-1}
 case $test in
-    # These measure no time.
-    short | features) export ASTERISM_MACHINE_CLOCK=instructions ;;
-    plain | gateway | firewall | encrypted | mesh | shared | shapes | many) ;;
+    # It measures no time, and CI runs it beside other tests.
+    features) export ASTERISM_MACHINE_CLOCK=instructions ;;
+    short | plain | gateway | firewall | encrypted | mesh | shared | shapes | many) ;;
     *) echo "run.sh: \`$test\` is not a test; expected short, features, plain, gateway, firewall, encrypted, mesh, shared, shapes or many" >&2; exit 2 ;;
 esac
 case $ike in

@@ -10,7 +10,7 @@ trap '[ $? = 0 ] || print_diagnostics' EXIT
 . /share/site.sh
 
 networks=(
-    "red 101 --encrypted --gateway p1:br1,vlan=120 --yes"
+    "red 101 --encrypted --gateway p1:br1,vlan=120,allow-unencrypted --yes"
     "green 102 --encrypted --tunnels shared"
     "plain 103 --encapsulation geneve --tunnels shared"
 )

@@ -28,7 +28,7 @@ unused=(
     utilities/transactions/{lock,optimistic,pessimistic,transaction_,write_}
 )
 units=6
-memory_per_unit_kb=2500000
+memory_per_unit_kb=2000000
 
 main() {
     local version key library

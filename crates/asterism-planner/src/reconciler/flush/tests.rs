@@ -133,8 +133,8 @@ fn a_standby_reports_what_it_waits_for_and_leaves_its_patch() {
     let waits = world.leader().reconciler.waits();
     let lines = Vec::from_iter(waits.iter().map(|wait| wait.describe(world.state(), world.now)));
     expect![[r#"
-        network n: waits for a flush of MAC addresses, since VMs were disconnected (100ms left)
-        network n: waits for an announcement to the VLAN, since a path has changed (50ms left)
+        network n: waits for a flush of MAC addresses, since a path has changed (50ms left)
+        network n: waits for a further flush of MAC addresses (100ms left)
         network n, p/b, tunnel to p/a: waits for this uplink to stay up before its bond returns to it (960ms left)"#]].assert_eq(&lines.join("\n"));
     assert_eq!(world.active_uplink(NetworkId(1), STANDBY), None);
     run(&mut world, 1100);

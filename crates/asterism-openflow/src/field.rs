@@ -47,6 +47,11 @@ pub enum Field {
     Reg13,
     Reg14,
     Reg15,
+    PktMark,
+    TunSrc,
+    TunDst,
+    TunIpv6Src,
+    TunIpv6Dst,
 }
 
 /// Some bits of a field, to compare or to set.
@@ -161,6 +166,11 @@ impl Field {
             Self::Reg13 => ("reg13", NXM1, 13, 4, Form::Hex),
             Self::Reg14 => ("reg14", NXM1, 14, 4, Form::Hex),
             Self::Reg15 => ("reg15", NXM1, 15, 4, Form::Hex),
+            Self::PktMark => ("pkt_mark", NXM1, 33, 4, Form::Hex),
+            Self::TunSrc => ("tun_src", NXM1, 31, 4, Form::Ipv4),
+            Self::TunDst => ("tun_dst", NXM1, 32, 4, Form::Ipv4),
+            Self::TunIpv6Src => ("tun_ipv6_src", NXM1, 109, 16, Form::Ipv6),
+            Self::TunIpv6Dst => ("tun_ipv6_dst", NXM1, 110, 16, Form::Ipv6),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The part of OpenFlow 1.4, with Open vSwitch's extensions, that the firewall needs. It does no I/O.
+//! The part of OpenFlow 1.4, with Open vSwitch's extensions, that Asterism needs. It does no I/O.
 //!
 //! A [`Flow`] has two forms: bytes, and the text of `ovs-ofctl`. Tests hold them against each other.
 

@@ -39,6 +39,11 @@ pub enum Request<'a> {
     SetRecirculation {
         table: u8,
     },
+    /// Makes the switch run the actions on this frame. Both must fit into a message of 64 KiB.
+    PacketOut {
+        actions: &'a [Action],
+        frame: &'a [u8],
+    },
     DumpMeters,
     /// These three take effect at once, since no bundle can contain them.
     AddMeter(Meter),
@@ -90,6 +95,9 @@ impl Request<'_> {
             Self::SetRecirculation { table } => {
                 bundled(out, kind::GROUP_MOD, xid, |out| recirculation(out, table))
             }
+            Self::PacketOut { actions, frame } => {
+                message(out, kind::PACKET_OUT, xid, |out| packet_out(out, actions, frame))
+            }
             Self::DumpMeters => plain(
                 kind::MULTIPART,
                 &[0, METER_STATS, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0],
@@ -126,6 +134,18 @@ impl FlowMod {
             rest(out);
         });
     }
+}
+
+fn packet_out(out: &mut Vec<u8>, actions: &[Action], frame: &[u8]) {
+    const NO_BUFFER: u32 = u32::MAX;
+    const FROM_CONTROLLER: u32 = 0xffff_fffd;
+    let mut encoded = Vec::new();
+    actions.iter().for_each(|action| action.encode(&mut encoded));
+    out.extend([NO_BUFFER, FROM_CONTROLLER].map(u32::to_be_bytes).as_flattened());
+    out.extend(u16::try_from(encoded.len()).expect("callers limit the actions").to_be_bytes());
+    out.extend([0; 6]);
+    out.extend(encoded);
+    out.extend(frame);
 }
 
 fn recirculation(out: &mut Vec<u8>, table: u8) {

@@ -21,6 +21,7 @@ pub mod kind {
     pub const FEATURES_REPLY: u8 = 6;
     pub const SET_CONFIG: u8 = 9;
     pub const FLOW_REMOVED: u8 = 11;
+    pub const PACKET_OUT: u8 = 13;
     pub const FLOW_MOD: u8 = 14;
     pub const GROUP_MOD: u8 = 15;
     pub const MULTIPART: u8 = 18;

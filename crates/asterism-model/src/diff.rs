@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     BondMode, CompactString, HostId, LinkEnd, NetworkId, PluginPort, RowUuid, TargetBridge, TargetPort,
-    Tunnel, VlanPlace, XapiUuid, firewall_rows::ControllerChange, vlan_probe::ProbeChange,
+    Tunnel, VlanPlace, XapiUuid, firewall_rows::ControllerChange, path_bridge::PathBridgeChange,
+    vlan_probe::ProbeChange,
 };
 
 /// The changes of one host, applied as one OVSDB transaction. It names only our rows, except for rows of an
@@ -28,6 +29,7 @@ pub struct HostDiff {
     pub flush_link_ends: Vec<(NetworkId, LinkEnd)>,
     pub change_bridges: Vec<BridgeChange>,
     pub change_controllers: Vec<ControllerChange>,
+    pub change_path_bridge: Option<PathBridgeChange>,
     pub change_ports: Vec<PortChange>,
     pub change_interfaces: Vec<InterfaceChange>,
     /// Bridges of adopted networks that are made ours.
@@ -53,6 +55,7 @@ impl HostDiff {
             flush_link_ends: Vec::new(),
             change_bridges: Vec::new(),
             change_controllers: Vec::new(),
+            change_path_bridge: None,
             change_ports: Vec::new(),
             change_interfaces: Vec::new(),
             claim_bridges: Vec::new(),
@@ -89,6 +92,7 @@ impl HostDiff {
             + self.flush_link_ends.len()
             + self.change_bridges.len()
             + self.change_controllers.len()
+            + usize::from(self.change_path_bridge.is_some())
             + self.change_ports.len()
             + self.change_interfaces.len()
             + self.claim_bridges.len()

@@ -189,6 +189,9 @@ pub struct SiteInterface {
     /// `None` until the switch has reported it.
     pub is_up: Option<bool>,
     pub mtu: Option<u16>,
+    /// Why the switch may not forward through it, although it has a carrier. Continues its name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hindrance: Option<String>,
 }
 
 /// A correct VLAN port. Any other port of ours in a foreign bridge is removed.

@@ -23,7 +23,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Authentication, Guard, NetworkState, Operation, Refusal, SettingsChange, Shape};
+use crate::{
+    Authentication, Cause, Guard, NetworkState, Operation, Refusal, SettingsChange, Shape, TopologyPlan,
+};
 
 /// A release raises the level if it writes something new into the log. A value is never above
 /// [`Self::HIGHEST`]: a replica stops at a higher level in its log or in a snapshot.
@@ -145,6 +147,7 @@ features! {
     6 as ABSENCES, "maintenance that stays quiet under a new leader, and is not forgotten", |operation| matches!(operation, Operation::RecordAlarms(report) if report.absences.is_some() || !report.ended_silences.is_empty());
     6, "protocols, `ip:` selectors, further MAC addresses and limits in a firewall", |operation| matches!(operation, Operation::ChangeFirewall(change) if change.edits.iter().any(crate::firewall::Edit::is_extended));
     6 as FIREWALL_EVENTS, "events for a firewall's lost rules and moved MAC addresses", |operation| matches!(operation, Operation::RecordLostRules { .. });
+    6 as MEASURED_PATHS, "measuring the paths between hosts", is_about_paths;
 
     // No operation needs the rest. An older leader would remove these settings from the hosts' tunnels.
     3 as GUESTS_BFD, "BFD between guests", |_| false;
@@ -168,6 +171,16 @@ fn is_about_pool_links(operation: &Operation) -> bool {
         return faults.any(|fault| fault.is_about_pools());
     }
     matches!(operation, Operation::SetBfdMultiplier { .. })
+}
+
+fn is_about_paths(operation: &Operation) -> bool {
+    let has_sick_center = |plan: &TopologyPlan| {
+        let of_stars = plan.stars.values().flat_map(|star| [Some(star.cause), star.next.map(|it| it.cause)]);
+        let of_pools = [plan.pool_center.map(|(_, cause)| cause), plan.next_pool.map(|it| it.cause)];
+        of_stars.chain(of_pools).any(|cause| cause == Some(Cause::Sick))
+    };
+    matches!(operation, Operation::ChangeSettings(change) if change.measure_paths.is_some())
+        || matches!(operation, Operation::AdoptTopology { changes, .. } if changes.values().any(has_sick_center))
 }
 
 fn is_about_encryption(operation: &Operation) -> bool {

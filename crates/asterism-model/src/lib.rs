@@ -44,6 +44,7 @@ pub mod network;
 pub mod observed;
 pub mod ovs_version;
 pub mod pasted;
+pub mod path_bridge;
 pub mod pool;
 mod pool_call;
 mod pool_link;

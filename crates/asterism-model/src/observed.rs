@@ -9,6 +9,7 @@ use crate::{
     SiteBridge, StateVersion, StoredFence, TextMap, TrunkLink, VlanPort, Vni, XapiUuid,
     firewall_rows::ObservedFirewall,
     gateway::patch_name,
+    path_bridge::ObservedPathBridge,
     vlan_probe::{ObservedProbe, ProbeBridge, ProbeId},
 };
 
@@ -65,6 +66,9 @@ pub struct ObservedHost {
     pub vlan_probes: Vec<ObservedProbe>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub probe_bridge: Option<ProbeBridge>,
+    /// Its ports are not listed in `bridges`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub path_bridge: Option<ObservedPathBridge>,
     /// By member. Their ports are not listed in `bridges`.
     #[serde(default)]
     pub trunk_links: Shared<BTreeMap<NetworkId, TrunkLink>>,

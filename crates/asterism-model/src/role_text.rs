@@ -36,6 +36,7 @@ fn reason(role: &str, from: &str, to: &str, cause: Option<Cause>) -> String {
         Some(Cause::Removed) => format!(", because {from} left the network"),
         Some(Cause::Dead) => format!(", because {from} failed"),
         Some(Cause::CutOff) => format!(", because {from} is cut off"),
+        Some(Cause::Sick) => format!(", because {from} loses packets"),
         Some(Cause::Moved) => ", as an operator asked".into(),
     }
 }

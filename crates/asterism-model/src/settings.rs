@@ -20,6 +20,17 @@ pub struct ClusterSettings {
     /// What a new network gets if it can share, and the operator does not choose.
     #[serde(default, skip_serializing_if = "is_default")]
     pub default_tunnels: TunnelMode,
+    /// Whether the leader measures the paths between hosts with test packets.
+    #[serde(default = "on", skip_serializing_if = "is_on")]
+    pub measure_paths: bool,
+}
+
+fn on() -> bool {
+    true
+}
+
+fn is_on(setting: &bool) -> bool {
+    *setting
 }
 
 impl ClusterSettings {
@@ -37,6 +48,7 @@ impl ClusterSettings {
             mode: change.mode.unwrap_or(self.mode),
             auto_extend: change.auto_extend.unwrap_or(self.auto_extend),
             default_tunnels: change.default_tunnels.unwrap_or(self.default_tunnels),
+            measure_paths: change.measure_paths.unwrap_or(self.measure_paths),
         })
     }
 
@@ -46,6 +58,7 @@ impl ClusterSettings {
             mode: wanted.mode.filter(|it| *it != self.mode),
             auto_extend: wanted.auto_extend.filter(|it| *it != self.auto_extend),
             default_tunnels: wanted.default_tunnels.filter(|it| *it != self.default_tunnels),
+            measure_paths: wanted.measure_paths.filter(|it| *it != self.measure_paths),
         }
     }
 
@@ -56,23 +69,31 @@ impl ClusterSettings {
             mode: Some(self.mode),
             auto_extend: Some(self.auto_extend),
             default_tunnels: Some(self.default_tunnels).filter(|it| !is_default(it)),
+            measure_paths: (!self.measure_paths).then_some(false),
         }
     }
 }
 
 impl fmt::Display for ClusterSettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { bfd_budget, mode, auto_extend, default_tunnels } = self;
+        let Self { bfd_budget, mode, auto_extend, default_tunnels, measure_paths } = self;
+        let paths = if *measure_paths { "" } else { ", paths not measured" };
         let tunnels = if is_default(default_tunnels) { "" } else { ", shared tunnels by default" };
         let auto_extend = if *auto_extend { ", auto-extend on" } else { "" };
-        write!(f, "BFD budget {bfd_budget} packets/s, mode {mode}{auto_extend}{tunnels}")
+        write!(f, "BFD budget {bfd_budget} packets/s, mode {mode}{auto_extend}{tunnels}{paths}")
     }
 }
 
 impl Default for ClusterSettings {
     fn default() -> Self {
         // 400 tunnels at the default interval.
-        Self { bfd_budget: 4000, mode: Mode::Active, auto_extend: false, default_tunnels: TunnelMode::Own }
+        Self {
+            bfd_budget: 4000,
+            mode: Mode::Active,
+            auto_extend: false,
+            default_tunnels: TunnelMode::Own,
+            measure_paths: true,
+        }
     }
 }
 
@@ -101,6 +122,8 @@ pub struct SettingsChange {
     pub auto_extend: Option<bool>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub default_tunnels: Option<TunnelMode>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub measure_paths: Option<bool>,
 }
 
 /// The cluster-wide settings. An omitted setting keeps its value.
@@ -117,4 +140,6 @@ pub struct SettingsConfig {
     pub auto_extend: Option<bool>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub default_tunnels: Option<TunnelMode>,
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "scalars::optional")]
+    pub measure_paths: Option<bool>,
 }

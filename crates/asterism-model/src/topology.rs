@@ -224,6 +224,8 @@ pub enum Cause {
     CutOff,
     /// An operator asked for the move.
     Moved,
+    /// The previous holder lost packets, or its switch did not keep up.
+    Sick,
 }
 
 /// A host's position in a network's order. Every uplink leads to a strictly lower rank, so links in use can't

@@ -2,13 +2,27 @@
 
 use std::net::IpAddr;
 
+use serde::{Deserialize, Serialize};
 use strum::{Display, EnumString, IntoStaticStr};
 
 use crate::{Datapath, Encapsulation, FeatureLevel};
 
 /// A value of `Interface.type`. It follows from the network's encapsulation, and from what carries the
 /// tunnel.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Display, EnumString, IntoStaticStr)]
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Display,
+    EnumString,
+    IntoStaticStr,
+    Serialize,
+    Deserialize,
+)]
 #[strum(serialize_all = "lowercase", const_into_str)]
 pub enum TunnelKind {
     Vxlan,

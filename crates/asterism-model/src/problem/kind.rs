@@ -88,7 +88,7 @@ kinds! {
         SITES: Alarms";
     /// Two pools work, and all tunnels between them are down.
     PoolsApart: Networks, "check the link, the routes and the firewalls between them; SITES: Alarms";
-    /// The leader has raised the BFD multiplier between two pools.
+    /// The link between two pools loses test packets, or the leader has raised its BFD multiplier.
     LossyLink: Networks, "check the link's load and errors; SITES: Alarms";
     /// The bridge of shared tunnels has a foreign port, which reaches all of their networks.
     Exposed: Networks;
@@ -106,6 +106,15 @@ kinds! {
     FirewallConnections: Networks;
     /// The host keeps losing its way to the other hosts, each time briefly.
     Flapping: Hosts, "check the cable, the switch port and the CPU load of {host}, or move its VMs away";
+    /// The host's paths lose test packets, or all large ones, while those of its peers do not.
+    SickHost: Hosts;
+    /// The same for one path or for a whole pool, if no host is to blame.
+    SickPath: Hosts;
+    /// The host loses test packets while its traffic is near its limit.
+    Saturated: Hosts, "move busy VMs onto one host, give {host} a faster link, or use a mesh; \
+        PATHS: Loss from load";
+    /// Hosts send or count no test packets.
+    NotMeasured: Hosts;
     /// Only in a trace: the firewall refuses the connection.
     FirewallRefuses: Networks;
 
@@ -162,6 +171,11 @@ impl Kind {
     /// Such a problem never concerns tunnels, or the frames that a host only forwards.
     pub fn is_about_firewall(self) -> bool {
         matches!(self, Self::FirewallOutdated | Self::FirewallTampered | Self::FirewallConnections)
+    }
+
+    /// Whether test packets find it. A new leader needs time for that.
+    pub fn is_measured(self) -> bool {
+        matches!(self, Self::SickHost | Self::SickPath | Self::Saturated | Self::LossyLink)
     }
 
     /// Whether its object does not answer, so that its other problems can't be seen.

@@ -67,6 +67,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ("report_divergence", "diverged c3 epoch=9 index=812"),
     ("correct_clock", "correct-clock 1700000000000 epoch=9"),
     ("change_settings", "settings bfd=100 mode=read-only"),
+    ("change_settings_measure_paths", "settings measure-paths=false"),
     ("change_settings_auto_extend", "settings auto-extend=true"),
     ("extend_network", "extend 7 pool=2 transport=xenbr1 epoch=3"),
     ("change_settings_least", "settings"),

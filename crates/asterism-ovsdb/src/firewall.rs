@@ -61,11 +61,9 @@ fn firewall(
         .filter(|_| bridge.ports.is_empty() && bridge.plugin_ports.is_empty())
         .and_then(|trunk| ofports.remove(Side::Member.name(network, trunk).as_str()));
     ofports.retain(|name, _| bridge.guests.contains_key(name));
-    // The switch ignores an id of another length.
-    let datapath_id = row.get("other_config", DATAPATH_KEY).filter(|id| id.len() == 16);
     let firewall = ObservedFirewall {
         controller: controller(replica, row).map(str::to_owned),
-        datapath_id: datapath_id.and_then(|id| u64::from_str_radix(id, 16).ok()),
+        datapath_id: datapath_id(row),
         is_secure: row.text("fail_mode") == "secure",
         patch,
         vlans: interfaces(replica, row)
@@ -107,7 +105,12 @@ fn vlans(port: &Row) -> PortVlans {
     PortVlans { mode, tag: tag.filter(|_| mode != VlanMode::Trunk).unwrap_or(0), listed }
 }
 
-fn controller<'a>(replica: &'a Replica, bridge: &'a Row) -> Option<&'a str> {
+/// The switch ignores an id of another length.
+pub(crate) fn datapath_id(bridge: &Row) -> Option<u64> {
+    u64::from_str_radix(bridge.get("other_config", DATAPATH_KEY).filter(|id| id.len() == 16)?, 16).ok()
+}
+
+pub(crate) fn controller<'a>(replica: &'a Replica, bridge: &'a Row) -> Option<&'a str> {
     let mut ours = our_controllers(replica, bridge);
     let (_, row) = ours.next()?;
     let is_correct = ours.next().is_none()

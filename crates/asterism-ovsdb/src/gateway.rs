@@ -10,11 +10,10 @@ use asterism_model::{
 use crate::{
     forwarding::{BPDU_KEY, FLOOD_KEY},
     guests::is_of_vm,
-    observe::{carried, is_ours, network},
+    observe::{is_of_site, is_ours, network, uses_no_member},
     replica::Replica,
     row::Row,
     schema::Table,
-    vlan_probe::is_probe_bridge,
 };
 
 /// `Interface.type` of NICs.
@@ -28,7 +27,7 @@ pub(crate) fn site_bridges(replica: &Replica) -> BTreeMap<RowUuid, SiteBridge> {
                 replica.referred(port, "interfaces", Table::Interface).map(move |(_, it)| (port, it))
             });
             all.filter(|(_, it)| kinds.contains(&it.text("type")) && !is_of_vm(it))
-                .map(site_interface)
+                .map(|(port, it)| site_interface(port, it, hindrance(replica, bridge, port, it)))
                 .collect()
         };
         SiteBridge {
@@ -55,8 +54,23 @@ fn without_guests(mut nics: Vec<SiteInterface>) -> Vec<SiteInterface> {
     nics
 }
 
+/// See [`SiteInterface::hindrance`].
+fn hindrance(replica: &Replica, bridge: &Row, port: &Row, interface: &Row) -> Option<String> {
+    let mirrors = replica.referred(bridge, "mirrors", Table::Mirror);
+    let mut outputs = mirrors.flat_map(|(_, mirror)| replica.referred(mirror, "output_port", Table::Port));
+    let causes = [
+        (
+            matches!(port.text("lacp"), "active" | "passive") && !interface.boolean("lacp_current"),
+            "has no LACP partner",
+        ),
+        (uses_no_member(port), "is in a bond without an enabled member"),
+        (outputs.any(|(_, output)| output.text("name") == port.text("name")), "is the output of a mirror"),
+    ];
+    causes.into_iter().find(|(applies, _)| *applies).map(|(_, cause)| cause.into())
+}
+
 /// Schema: `Port`, "VLAN Configuration".
-fn site_interface((port, interface): (&Row, &Row)) -> SiteInterface {
+fn site_interface(port: &Row, interface: &Row, hindrance: Option<String>) -> SiteInterface {
     let mode = port.text("vlan_mode");
     // A trunk ignores its tag. That of an internal port may still name a fake bridge's VLAN.
     let tag = if mode == "trunk" && interface.text("type") != "internal" { 0 } else { tag(port) };
@@ -72,7 +86,7 @@ fn site_interface((port, interface): (&Row, &Row)) -> SiteInterface {
         state => Some(state == "up"),
     };
     let mtu = interface.integer("mtu").and_then(|mtu| mtu.try_into().ok());
-    SiteInterface { name: interface.text("name").to_owned(), tag, vlans, is_up, mtu }
+    SiteInterface { name: interface.text("name").to_owned(), tag, vlans, is_up, mtu, hindrance }
 }
 
 pub(crate) fn vlan_ports(replica: &Replica) -> BTreeMap<NetworkId, VlanPort> {
@@ -116,7 +130,7 @@ pub(crate) fn runs_bfd(interface: &Row) -> bool {
 }
 
 fn foreign_bridges(replica: &Replica) -> impl Iterator<Item = (RowUuid, &Row)> {
-    replica.rows(Table::Bridge).filter(|(_, bridge)| carried(bridge).is_none() && !is_probe_bridge(bridge))
+    replica.rows(Table::Bridge).filter(|(_, bridge)| is_of_site(bridge))
 }
 
 fn tag(port: &Row) -> u16 {

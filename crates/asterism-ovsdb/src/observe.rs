@@ -22,6 +22,7 @@ use crate::{
     forwarding::{largest_mtu, needs_reset, settings},
     gateway::{is_patch, runs_bfd, site_bridges, vlan_port_of, vlan_ports},
     guests::guest,
+    path_bridge::{is_path_bridge, path_bridge},
     plugin::{known_name, plugin_ports, pool_bridges, pool_networks},
     replica::Replica,
     row::Row,
@@ -46,7 +47,8 @@ pub fn observe(replica: &Replica, schema: &Schema, picture: u64) -> Option<Obser
         knows_protected: schema.has(Table::Port, "protected"),
         knows_modes: BOND_COLUMNS.into_iter().all(|column| schema.has(Table::Port, column)),
     };
-    let bridges: Vec<_> = replica.rows(Table::Bridge).map(|(uuid, row)| (uuid, view.bridge(row))).collect();
+    let bridges = replica.rows(Table::Bridge).filter(|(_, row)| !is_path_bridge(row));
+    let bridges: Vec<_> = bridges.map(|(uuid, row)| (uuid, view.bridge(row))).collect();
     let ovs_version = Some(row.text("ovs_version")).filter(|version| !version.is_empty());
     let picture = ObservedHost {
         picture,
@@ -69,6 +71,7 @@ pub fn observe(replica: &Replica, schema: &Schema, picture: u64) -> Option<Obser
         vlan_ports: vlan_ports(replica),
         vlan_probes: vlan_probes(replica, schema),
         probe_bridge: probe_bridge(replica),
+        path_bridge: path_bridge(replica),
         trunk_links: trunk_links(replica).into(),
         qinq: qinq(row, schema),
         firewalls: BTreeMap::new(),
@@ -208,6 +211,11 @@ pub fn carried(bridge: &Row) -> Option<(NetworkId, BridgeOwner)> {
     }
 }
 
+/// Whether a bridge carries neither a network nor our probes or test packets.
+pub(crate) fn is_of_site(bridge: &Row) -> bool {
+    carried(bridge).is_none() && !is_probe_bridge(bridge) && !is_path_bridge(bridge)
+}
+
 struct View<'a> {
     replica: &'a Replica,
     schema: &'a Schema,
@@ -334,9 +342,7 @@ impl View<'_> {
     /// a row.
     fn foreign_names(&self) -> BTreeSet<String> {
         let mut ours: BTreeSet<RowUuid> = BTreeSet::new();
-        for (uuid, bridge) in
-            self.replica.rows(Table::Bridge).filter(|(_, row)| carried(row).is_some() || is_probe_bridge(row))
-        {
+        for (uuid, bridge) in self.replica.rows(Table::Bridge).filter(|(_, row)| !is_of_site(row)) {
             ours.insert(uuid);
             for (uuid, port) in
                 self.ports(bridge).filter(|(_, port)| port.text("name") == bridge.text("name"))

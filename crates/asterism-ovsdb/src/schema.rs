@@ -77,9 +77,18 @@ impl Table {
                 "trunks",
                 "vlan_mode",
             ],
-            Self::Interface => {
-                &["cfm_mpid", "error", "link_state", "mac_in_use", "mtu", "mtu_request", "ofport"]
-            }
+            Self::Interface => &[
+                "cfm_mpid",
+                "error",
+                "lacp_current",
+                "link_speed",
+                "link_state",
+                "mac_in_use",
+                "mtu",
+                "mtu_request",
+                "ofport",
+                "ofport_request",
+            ],
             Self::Controller => {
                 &["connection_mode", "external_ids", "is_connected", "max_backoff", "target", "type"]
             }

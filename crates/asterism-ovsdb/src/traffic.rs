@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use asterism_model::RowUuid;
+use asterism_model::{RowUuid, path_bridge::TrafficLevel};
 use serde_json::{Value, json};
 use tokio::{sync::Notify, time::Instant};
 
@@ -20,6 +20,7 @@ use crate::{
     replica::Replica,
     rpc::{PendingReply, RpcSession},
     schema::{DATABASE, Table},
+    traffic_level::traffic_level,
 };
 
 const MONITOR_ID: &str = "asterism-traffic";
@@ -60,6 +61,7 @@ struct State {
     wanted_until: Option<Instant>,
     /// The latest rates, and when the switch is overdue with the next ones.
     rates: Option<(Arc<Rates>, Instant)>,
+    level: Option<TrafficLevel>,
 }
 
 impl TrafficMeter {
@@ -73,6 +75,12 @@ impl TrafficMeter {
     /// The same without starting or prolonging the measurement.
     pub fn latest(&self) -> Option<Arc<Rates>> {
         self.state().rates.clone().filter(|(_, until)| Instant::now() < *until).map(|(rates, _)| rates)
+    }
+
+    /// The summary of [`Self::read`].
+    pub fn level(&self) -> Option<TrafficLevel> {
+        self.read()?;
+        self.state().level
     }
 
     fn is_wanted(&self) -> bool {
@@ -149,6 +157,7 @@ impl Measurement {
             notification.params[1]["Interface"].as_object().into_iter().flatten().filter_map(rate).collect();
         if !rates.is_empty() {
             self.updated_at = Some(now);
+            self.meter.state().level = Some(traffic_level(replica, &rates));
             self.meter.state().rates = Some((Arc::new(rates), now + each * 3));
         }
         true

@@ -102,7 +102,7 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
         guests: BTreeMap::new(),
     };
     let site = |name: &str| {
-        let own = SiteInterface { name: name.into(), tag: 0, vlans: BTreeSet::new(), is_up: None, mtu: None };
+        let own = SiteInterface { name: name.into(), ..Default::default() };
         let bridge = SiteBridge {
             name: name.into(),
             datapath_type: String::new(),
@@ -145,6 +145,7 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
         vlan_ports: BTreeMap::new(),
         vlan_probes: Vec::new(),
         probe_bridge: None,
+        path_bridge: None,
     }
 }
 

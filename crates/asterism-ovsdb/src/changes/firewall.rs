@@ -1,7 +1,7 @@
 //! Writes a firewall's controller, and the columns of its bridge.
 
 use asterism_model::{
-    HostDiff, NetworkId,
+    HostDiff,
     firewall_rows::{ControllerChange, ControllerStep},
 };
 use serde_json::{Value, json};
@@ -35,7 +35,7 @@ impl Builder<'_> {
                         mutations.push(json!([
                             "controller",
                             "insert",
-                            self.insert_controller(*network, target)?
+                            self.insert_controller(mark(*network), target)?
                         ]));
                     }
                     let id = map_json([(DATAPATH_KEY, format!("{datapath_id:016x}"))]);
@@ -59,8 +59,8 @@ impl Builder<'_> {
     }
 
     /// The switch keeps its connection if the new row has the target of the old one.
-    fn insert_controller(&mut self, network: NetworkId, target: &str) -> Result<Value, ChangeRefusal> {
-        let mut row = json!({ "target": target, "max_backoff": BACKOFF_MS, "external_ids": mark(network) });
+    pub(super) fn insert_controller(&mut self, mark: Value, target: &str) -> Result<Value, ChangeRefusal> {
+        let mut row = json!({ "target": target, "max_backoff": BACKOFF_MS, "external_ids": mark });
         for (column, value) in CONTROLLER_COLUMNS {
             self.require(Table::Controller, column)?;
             row[column] = json!(value);

@@ -19,6 +19,7 @@
 mod bridge;
 mod firewall;
 mod gateway;
+mod path_bridge;
 mod plugin_rows;
 mod port;
 mod trunk;
@@ -137,6 +138,9 @@ impl Builder<'_> {
             self.change_bridge(change)?;
         }
         self.change_controllers(diff)?;
+        if let Some(change) = &diff.change_path_bridge {
+            self.change_path_bridge(change)?;
+        }
         for change in &diff.change_ports {
             self.change_port(change)?;
         }

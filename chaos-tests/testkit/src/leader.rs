@@ -1,10 +1,13 @@
 //! One leadership: a real reconciler, and the sessions that its shell would keep. Checks every action of the
 //! reconciler.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use asterism_model::{ClusterId, Fence, HostDiff, HostId, Operation, Stamp};
-use asterism_planner::{Action, Event, Reconciler, Settings, Tick};
+use asterism_planner::{Action, Event, Reconciler, Settings, Tick, paths::Round};
 
 /// A leader, which may not know that it was deposed.
 pub struct Leader {
@@ -15,6 +18,8 @@ pub struct Leader {
     pub sessions: BTreeMap<HostId, Session>,
     /// It has learned that it is deposed, or has stepped down.
     pub is_silent: bool,
+    /// Its last round of test packets, until a test takes it.
+    pub round: Option<Arc<Round>>,
     cluster: ClusterId,
     /// Transactions without an answer, and when the reconciler may give up on them.
     outstanding: BTreeMap<HostId, (Fence, Tick)>,
@@ -55,6 +60,7 @@ impl Leader {
             seen,
             sessions: BTreeMap::new(),
             is_silent: false,
+            round: None,
             cluster,
             outstanding: BTreeMap::new(),
             fences: BTreeSet::new(),
@@ -79,6 +85,7 @@ impl Leader {
             | Event::PoolLost { .. }
             | Event::PoolRefusesAccount { .. }
             | Event::PoolCalled { .. }
+            | Event::Paths(_)
             | Event::Proposed { .. }
             | Event::Wake => {}
         }
@@ -115,6 +122,7 @@ impl Leader {
                     requests.push(Request::Order(host, Order::Transact(Stamp { fence, state }, diff)));
                 }
                 Action::Propose(operation) => requests.push(Request::Propose(operation)),
+                Action::TestPaths(round) => self.round = Some(round),
                 Action::StepDown { .. } => self.is_silent = true,
                 // The pools of this world are static.
                 Action::ConnectPool { .. } | Action::DisconnectPool { .. } | Action::CallPool { .. } => {

@@ -19,6 +19,7 @@ pub mod observed;
 pub mod oracle;
 #[cfg(feature = "servers")]
 pub mod ovsdb_server;
+pub mod paths;
 pub mod pool;
 pub mod vlan_probes;
 pub mod world;

@@ -4,6 +4,7 @@ use asterism_model::{
     HostDiff, HostId, NetworkId, ObservedHost,
     firewall_rows::{ControllerChange, ControllerStep, tunnel_bridge_name},
     gateway::{patch_name, vlan_port_name},
+    path_bridge::{PATH_BRIDGE, PathBridgeChange},
     target::bridge_name,
     trunk::tag_of,
     vlan_probe::{PROBE_BRIDGE, ProbeChange},
@@ -83,6 +84,10 @@ pub fn lines(diff: &HostDiff) -> Vec<String> {
             .map(|(network, it)| format!("+ port {} on {}", vlan_port_name(*network), it.bridge_name)),
     );
     lines.extend(diff.change_probes.iter().map(probe_line));
+    lines.extend(diff.change_path_bridge.iter().map(|change| match change {
+        PathBridgeChange::Write(_) => format!("~ bridge {PATH_BRIDGE}"),
+        PathBridgeChange::Remove => format!("- bridge {PATH_BRIDGE}"),
+    }));
     lines.extend(diff.add_trunk_links.iter().map(|(member, trunk)| link_line(*member, *trunk)));
     lines.extend(diff.change_controllers.iter().map(controller_line));
     lines.extend(

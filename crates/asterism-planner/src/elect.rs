@@ -2,7 +2,7 @@
 //!
 //! Roles are sticky: [`crate::succession`] replaces a host only if it has failed, or if an operator wants
 //! another one. The best candidate is the center of the fewest stars, then the standby of the fewest, then
-//! the one with the lowest id. Hosts without bonds, or without a gateway's VLAN, come last.
+//! the one with the lowest id. Hosts without a gateway's VLAN, with bad paths, or without bonds come last.
 
 use std::collections::BTreeMap;
 
@@ -14,6 +14,7 @@ use asterism_model::{
 use crate::{
     Evidence, HealthTimeouts, Tick, Verdict, Verdicts,
     gateway::{self, Obstacle, Proof, Vlan},
+    paths::Health,
 };
 
 /// The roles of each host, and the number of networks that each pool is the center of.
@@ -126,6 +127,19 @@ impl Election<'_> {
         }
     }
 
+    pub fn health(&self, host: HostId) -> Health {
+        let (state, measured) = (self.state, &self.evidence.measured);
+        let health =
+            || Some(measured.health(state, state.network_or_trunk(self.network)?, state.hosts().get(&host)?));
+        measured.hosts.get(&host).and_then(|_| health()).unwrap_or(Health::Well)
+    }
+
+    /// What counts before the number of roles. Lower is better.
+    pub fn fitness(&self, host: &Host) -> impl Ord + use<> {
+        let (has_obstacle, proof) = self.vlan_rank(host);
+        (has_obstacle, self.health(host.id), proof)
+    }
+
     /// Why the host can't have the network's bridge.
     pub fn bridge_obstacle(&self, host: HostId) -> Option<&str> {
         let seen = self.evidence.hosts.get(&host)?;
@@ -170,7 +184,7 @@ impl Election<'_> {
 
     /// The pool's preferred host and since when it is available, if it may be elected.
     pub fn able_preferred(&self, hosts: &[&Host], attachment: &PoolAttachment) -> Option<(HostId, Tick)> {
-        let preferred = attachment.preferred_host?;
+        let preferred = attachment.preferred_host.filter(|host| self.health(*host) == Health::Well)?;
         let host = hosts.iter().find(|host| host.id == preferred && self.vlan_obstacle(host).is_none())?;
         Some((preferred, self.eligibility(host).ok()?))
     }
@@ -188,7 +202,7 @@ impl Election<'_> {
         penalty: impl Fn(HostId) -> usize,
     ) -> Option<HostId> {
         let able = hosts.iter().filter(|host| Some(host.id) != except && self.eligibility(host).is_ok());
-        able.min_by_key(|host| (self.vlan_rank(host), penalty(host.id), self.load.score(host)))
+        able.min_by_key(|host| (self.fitness(host), penalty(host.id), self.load.score(host)))
             .map(|host| host.id)
     }
 }

@@ -63,6 +63,8 @@ pub enum Wait {
     Answer { host: HostId },
     /// The new holder is currently not available.
     Able { host: HostId, why: String },
+    /// Test packets must show whether the paths of the new holder work.
+    TestPackets { host: HostId },
     /// The last change must be applied, in particular on these hosts.
     Settling { hosts: Vec<HostId> },
     /// Another host of the network is being drained. Only one at a time, so that a host and one below it
@@ -100,6 +102,7 @@ impl Finding {
                 Wait::Tunnels { .. }
                 | Wait::OtherWay { .. }
                 | Wait::Leaving { .. }
+                | Wait::TestPackets { .. }
                 | Wait::Settling { .. } => true,
                 // The plan that ends the other move continues with this one.
                 Wait::Answer { .. } | Wait::Able { .. } | Wait::OtherDrain => false,
@@ -196,6 +199,7 @@ impl Described<'_> {
                 format!("until nothing arrives over {} from {}", host(*over), self.list(peers))
             }
             Wait::Answer { host: silent } => format!("until {} answers", host(*silent)),
+            Wait::TestPackets { host: new } => format!("for test packets on the paths of {}", host(*new)),
             Wait::Able { host: unable, why } => format!("{} is {why}", host(*unable)),
             Wait::Settling { hosts } if hosts.is_empty() => {
                 "a moment for the previous step; no action is needed".into()

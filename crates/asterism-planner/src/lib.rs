@@ -25,6 +25,7 @@ pub mod links;
 pub mod loop_guard;
 pub mod outages;
 pub mod participants;
+pub mod paths;
 pub mod picture;
 pub mod plan;
 pub mod pools;

@@ -287,6 +287,7 @@ pub fn empty() -> ObservedHost {
         vlan_ports: BTreeMap::new(),
         vlan_probes: Vec::new(),
         probe_bridge: None,
+        path_bridge: None,
         trunk_links: Shared::default(),
         qinq: Qinq::OneTag,
         firewalls: BTreeMap::new(),
@@ -417,6 +418,7 @@ pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> 
     }
     plugin_rows::apply_releases(&mut rows, diff)?;
     check_names(&rows)?;
+    crate::paths::apply(&mut rows, diff);
     firewall_rows::apply(&mut rows, diff)?;
     Ok(rows)
 }

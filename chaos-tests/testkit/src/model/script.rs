@@ -146,6 +146,7 @@ fn parse_operation(verb: &str, words: &[&str], state: &NetworkState) -> Operatio
             bfd_budget: option(words, "bfd").map(parse_as),
             mode: option(words, "mode").map(parse_mode),
             auto_extend: option(words, "auto-extend").map(parse_as),
+            measure_paths: option(words, "measure-paths").map(parse_as),
             default_tunnels: option(words, "default-tunnels").map(parse_tunnels),
         }),
         "extend" => Operation::ExtendNetwork {
@@ -420,6 +421,7 @@ fn parse_cause(text: &str) -> Cause {
         Cause::Removed,
         Cause::Dead,
         Cause::CutOff,
+        Cause::Sick,
         Cause::Moved,
     ]
     .into_iter()

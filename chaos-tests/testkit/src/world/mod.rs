@@ -295,6 +295,7 @@ impl World {
                     | Event::PoolLost { .. }
                     | Event::PoolRefusesAccount { .. }
                     | Event::PoolCalled { .. }
+                    | Event::Paths(_)
                     | Event::Wake
                     | Event::Deposed) => event,
                 };
@@ -358,6 +359,7 @@ impl World {
             | Event::PoolLost { .. }
             | Event::PoolRefusesAccount { .. }
             | Event::PoolCalled { .. }
+            | Event::Paths(_)
             | Event::Proposed { .. }
             | Event::Wake
             | Event::Deposed => return,

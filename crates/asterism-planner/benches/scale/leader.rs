@@ -183,6 +183,7 @@ impl Play {
                 Action::Disconnect { .. } => {}
                 // The pools here are static.
                 Action::ConnectPool { .. } | Action::DisconnectPool { .. } | Action::CallPool { .. } => {}
+                Action::TestPaths(_) => panic!("no bridge calls this leader"),
                 Action::StepDown { reason } => panic!("nobody else leads here: {reason}"),
             }
         }

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use asterism_model::{BfdState, HostId, NetworkId, Vni};
 
-use crate::{FlapDamping, HealthTimeouts, Picture, Tick, scope::Scope};
+use crate::{FlapDamping, HealthTimeouts, Picture, Tick, paths::PathTable, scope::Scope};
 
 mod interruptions;
 mod pool_service;
@@ -32,6 +32,8 @@ pub struct Evidence {
     pub unsettled: BTreeMap<HostId, Scope>,
     /// When the choices of a network last changed during this leadership.
     pub changed_at: BTreeMap<NetworkId, Tick>,
+    /// What test packets show.
+    pub measured: Arc<PathTable>,
     /// Only for reports. No plan gets them.
     pub interruptions: Interruptions,
 }

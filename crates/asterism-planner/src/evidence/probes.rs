@@ -49,7 +49,9 @@ pub enum ProbePhase {
 pub fn suspicions(site: &SiteBridge, tag: u16) -> impl Iterator<Item = String> {
     let secure = site.is_secure.then(|| format!("bridge {} has fail_mode=secure", site.name));
     let down = site.nics_of(tag).filter(|nic| nic.is_up == Some(false));
-    secure.into_iter().chain(down.map(|nic| format!("{} has no carrier", nic.name)))
+    let hindered =
+        site.nics_of(tag).filter_map(|nic| Some(format!("{} {}", nic.name, nic.hindrance.as_ref()?)));
+    secure.into_iter().chain(down.map(|nic| format!("{} has no carrier", nic.name))).chain(hindered)
 }
 
 impl ProbeTable {

@@ -100,15 +100,16 @@ pub fn explain<'a>(
                 stars: load.host(host.id).centers,
                 standbys: load.host(host.id).standbys,
                 standing: election.eligibility(host).err().unwrap_or_else(|| {
-                    election
-                        .vlan_obstacle(host)
-                        .map_or_else(|| "able".into(), |why| format!("no gateway: {why}"))
+                    election.vlan_obstacle(host).map_or_else(
+                        || election.health(host.id).to_string(),
+                        |why| format!("no gateway: {why}"),
+                    )
                 }),
                 bfd: budget.host(host.id),
             })
             .collect();
         let score = |candidate: &Candidate| {
-            members.get(candidate.host).map(|host| (election.vlan_rank(host), load.score(host)))
+            members.get(candidate.host).map(|host| (election.fitness(host), load.score(host)))
         };
         candidates.sort_by_key(|candidate| (!candidate.may_be_elected, score(candidate)));
         let star = topology.and_then(|topology| topology.stars.get(pool));

@@ -19,13 +19,31 @@ use asterism_model::{
 use crate::{Targets, verify::Problem};
 
 /// The failures of a whole host. Each explains those after it.
-const FAILURES: [Kind; 4] = [Kind::Unreachable, Kind::InterfaceError, Kind::Flapping, Kind::Dead];
+const FAILURES: [Kind; 5] =
+    [Kind::Unreachable, Kind::InterfaceError, Kind::SickHost, Kind::Flapping, Kind::Dead];
 /// What a failure explains on a host that still answers.
-const OF_PATHS: [Kind; 7] =
-    [Kind::Flapping, Kind::Dead, Kind::CutOff, Kind::LinkDown, Kind::SlowedBfd, Kind::Detour, Kind::ComingUp];
+const OF_PATHS: [Kind; 9] = [
+    Kind::SickHost,
+    Kind::SickPath,
+    Kind::Flapping,
+    Kind::Dead,
+    Kind::CutOff,
+    Kind::LinkDown,
+    Kind::SlowedBfd,
+    Kind::Detour,
+    Kind::ComingUp,
+];
 /// One fault gives each network with own tunnels or rules such a problem.
-const REPEATED: [Kind; 6] =
-    [Kind::NoStandby, Kind::NoCenter, Kind::CutOff, Kind::LinkDown, Kind::Blocked, Kind::FirewallOutdated];
+const REPEATED: [Kind; 8] = [
+    Kind::SickPath,
+    Kind::Saturated,
+    Kind::NoStandby,
+    Kind::NoCenter,
+    Kind::CutOff,
+    Kind::LinkDown,
+    Kind::Blocked,
+    Kind::FirewallOutdated,
+];
 
 /// The position of a problem in the list.
 type Index = usize;
@@ -99,6 +117,14 @@ impl<'a> Finder<'a> {
             return Some(*cause);
         }
         let Some(host) = problem.host else { return self.cause_in_pool(problem) };
+        // A standby has no other uplink than its center.
+        let sick_peer = problem
+            .peer
+            .and_then(|peer| self.failed.get(&peer))
+            .filter(|it| self.problems[**it].kind == Kind::SickHost);
+        if let (Kind::Flapping, Some(cause)) = (problem.kind, sick_peer) {
+            return Some(*cause);
+        }
         let own = self.failed.get(&host).copied().filter(|cause| {
             OF_PATHS.contains(&problem.kind) || !OF_PATHS.contains(&self.problems[*cause].kind)
         });
@@ -113,7 +139,7 @@ impl<'a> Finder<'a> {
                 uplinks.iter().map(|uplink| self.failed.get(uplink).copied()).collect();
             return failures?.first().copied();
         }
-        let peer = problem.peer.filter(|_| problem.kind == Kind::LinkDown)?;
+        let peer = problem.peer.filter(|_| matches!(problem.kind, Kind::LinkDown | Kind::SickPath))?;
         let cut_off = || [host, peer].into_iter().find_map(|end| self.cut_off.get(&(network, end)));
         self.failed.get(&peer).or_else(cut_off).copied()
     }

@@ -27,6 +27,7 @@ impl Reconciler {
             flushes,
             ipsec,
             pools,
+            measuring,
             planning,
             outbox,
             ..
@@ -60,6 +61,7 @@ impl Reconciler {
                 found.scope = Scope::none();
             }
             flushes.send(lanes, &scope, &picture, &mut found, now);
+            found.diff.change_path_bridge = measuring.compare(state, host, &picture, now);
 
             // One transaction for all of them.
             let Some(lane) = lanes.get_mut(host) else { continue };

@@ -11,6 +11,7 @@
 //! |---|---|
 //! | `base` | events and actions, the replicated state, proposals |
 //! | `hosts` | a lane for each host: session, picture, fence, one transaction at a time |
+//! | `measuring` | test packets between hosts |
 //! | `planning` | when to plan, and with which evidence |
 //! | `overload` | slower BFD for a switch that does not keep up, or a link that loses packets |
 //! | `loops` | withholds tunnels that might close a loop |
@@ -33,6 +34,7 @@ mod flush;
 mod hosts;
 mod ipsec;
 mod loops;
+mod measuring;
 mod overload;
 mod planning;
 mod pools;
@@ -51,6 +53,7 @@ use self::{
     hosts::{Duplicates, HostAccess, Lane, Lanes, Seen, Stale, find_suspects},
     ipsec::Ipsec,
     loops::Withholding,
+    measuring::{Learned, Measuring},
     overload::Overload,
     planning::Planning,
     pools::Pools,
@@ -71,6 +74,7 @@ pub struct Reconciler {
     flushes: Flushes,
     ipsec: Ipsec,
     pools: Pools,
+    measuring: Measuring,
     overload: Overload,
     planning: Planning,
     outbox: Outbox,
@@ -94,6 +98,7 @@ impl Reconciler {
             flushes: Flushes::default(),
             ipsec: Ipsec::default(),
             pools: Pools::default(),
+            measuring: Measuring::default(),
             overload: Overload::default(),
             planning: Planning::default(),
             outbox: Outbox::default(),
@@ -124,6 +129,7 @@ impl Reconciler {
                 self.pools.take_call(&self.context, pool, ticket, outcome, now)
             }
             Event::Proposed { operation, outcome } => self.take_proposal(&operation, outcome, now),
+            Event::Paths(news) => self.measuring.take_news(news, now),
             Event::Wake => {}
             Event::Deposed => self.outbox.close(),
         }
@@ -132,11 +138,16 @@ impl Reconciler {
         }
         self.expire(now);
         self.flushes.step(&self.context, &mut self.lanes, now);
-        self.overload.step(&self.context, &self.lanes, &mut self.outbox, now);
+        let learned = self.measuring.step(&self.context, &mut self.outbox, now);
+        if learned == Learned::Health || learned == Learned::Results && self.planning.waits_for_links() {
+            self.planning.schedule(now);
+        }
+        self.overload.step(&self.context, &self.lanes, &self.measuring.table, &mut self.outbox, now);
         if !self.context.is_held() {
             self.step(now);
         }
-        let has_planned = self.planning.step(&self.context, &mut self.outbox, &mut self.lanes, now);
+        let has_planned =
+            self.planning.step(&self.context, &mut self.outbox, &mut self.lanes, &self.measuring.table, now);
         if has_planned && !self.context.is_held() {
             // Hosts may have waited for this plan.
             self.step_lanes(now);
@@ -164,6 +175,7 @@ impl Reconciler {
             .chain(plan)
             .chain(self.outbox.proposals.deadlines())
             .chain(steering)
+            .chain(self.measuring.deadline())
             .chain(others)
             .min()
     }
@@ -228,6 +240,7 @@ impl Reconciler {
         pools.follow_trust(context, outbox, &before, now);
         let Some(affected) = affected else { return };
         self.flushes.follow_state(&context.state);
+        self.measuring.follow_state(&before, &context.state, lanes, now);
         self.overload.follow_state(&before, &context.state, now);
         outbox.proposals.drop_reports(&context.state);
         bonds.steering.reconsider_moves(now);
@@ -309,6 +322,7 @@ impl Reconciler {
         context.losses.observe(&context.state, context.leadership, host, picture);
         self.outbox.report_abilities(context, host, Some(picture), now);
         self.planning.observe(context, seen);
+        self.measuring.observe(&context.state, lanes, seen);
         self.overload.observe(context, lanes, seen);
         self.withholding.observe(context, lanes, seen);
         self.ipsec.repairs.observe(context, lanes, seen);

@@ -1,6 +1,9 @@
 //! Decides when to plan, collects the evidence, and proposes the planned choices.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use asterism_model::{Cause, HostId, NetworkId, NetworkState, Operation};
 
@@ -8,7 +11,10 @@ use super::{
     base::{Action, Context, Outbox, first_changes},
     hosts::{Lane, Lanes, Phase, Postponed, Seen},
 };
-use crate::{Evidence, Finding, Plan, Tick, plan::plan, scope::Scope, succession::inheritable_networks};
+use crate::{
+    Evidence, Finding, Plan, Tick, paths::PathTable, plan::plan, scope::Scope,
+    succession::inheritable_networks,
+};
 
 #[derive(Default)]
 pub struct Planning {
@@ -80,11 +86,18 @@ impl Planning {
     }
 
     /// Plans if this is due, and returns whether it was.
-    pub fn step(&mut self, context: &Context, outbox: &mut Outbox, lanes: &mut Lanes, now: Tick) -> bool {
+    pub fn step(
+        &mut self,
+        context: &Context,
+        outbox: &mut Outbox,
+        lanes: &mut Lanes,
+        measured: &Arc<PathTable>,
+        now: Tick,
+    ) -> bool {
         if outbox.proposals.awaits_topology() || self.plan_at.is_none_or(|at| at > now) {
             return false;
         }
-        let evidence = self.evidence(lanes);
+        let evidence = self.evidence(lanes, measured);
         let plan = plan(&context.state, &evidence, &context.settings.timeouts, now);
         for (host, lane) in lanes.iter_mut() {
             lane.judged(plan.dead.get(host), now);
@@ -110,7 +123,7 @@ impl Planning {
     }
 
     /// The evidence of this leadership.
-    pub fn evidence(&self, lanes: &Lanes) -> Evidence {
+    pub fn evidence(&self, lanes: &Lanes, measured: &Arc<PathTable>) -> Evidence {
         let answering = lanes.iter().filter(|(_, lane)| lane.evidence().answers());
         Evidence {
             hosts: lanes.iter().map(|(host, lane)| (*host, lane.evidence().clone())).collect(),
@@ -123,6 +136,7 @@ impl Planning {
                 .filter(|(_, scope)| !scope.is_empty())
                 .collect(),
             changed_at: self.changed_at.clone(),
+            measured: Arc::clone(measured),
             ..Evidence::default()
         }
     }

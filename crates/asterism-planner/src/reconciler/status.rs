@@ -43,7 +43,10 @@ impl Reconciler {
 
     /// The evidence of this leadership.
     pub fn evidence(&self) -> Evidence {
-        Evidence { interruptions: self.overload.interruptions.clone(), ..self.planning.evidence(&self.lanes) }
+        Evidence {
+            interruptions: self.overload.interruptions.clone(),
+            ..self.planning.evidence(&self.lanes, &self.measuring.table)
+        }
     }
 
     /// Hosts that were written from changes which the state lacks, with the version of each. While there are

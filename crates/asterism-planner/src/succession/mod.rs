@@ -24,6 +24,9 @@
 //! | `g`'s traffic has left `c` | at once: drain all traffic from `c`, and remove its tunnel to `g` |
 //! | all traffic has left `c`, and the change has settled | `c` := `g`; `s` := the old `c` if dual, without tunnels to hosts below; else none |
 //!
+//! A [sick](crate::paths::Health) `c` makes a host that is well the goal, and a sick `s` must change. No
+//! planned move leads to a sick host, and its drain waits for test packets on the paths of `g`.
+//!
 //! In a gateway's pool, hosts with the VLAN come first for `g` and `s`. If `c` lacks it and `s` has it, they
 //! exchange their roles at once. A planned move waits until probes prove the VLAN of `g`. That pool is the
 //! preferred pool-center.
@@ -50,6 +53,7 @@ mod gateway;
 mod inheritance;
 mod pool_center;
 mod probers;
+mod sickness;
 mod star;
 mod tunnel_states;
 

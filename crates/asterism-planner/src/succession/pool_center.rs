@@ -24,7 +24,11 @@ impl Succession<'_> {
         let Some(center) = current.filter(|choice| stays(choice.holder)) else {
             return self.elect_pool(next, |_| true);
         };
-        let next = next.filter(|next| next.pool != center.holder);
+        let sickens = |pool| {
+            let roots = self.star_center(center.holder).zip(self.star_center(pool));
+            self.election.gateway.is_none() && roots.is_some_and(|(from, to)| self.would_sicken(from, to))
+        };
+        let next = next.filter(|next| next.pool != center.holder && !sickens(next.pool));
         let mut step = Step::to(Centers { center: Some(center.clone()), next: None });
         match self.isolated_from(center.holder) {
             Some(at) if at <= self.election.now => {
@@ -107,9 +111,10 @@ impl Succession<'_> {
         };
         let preferred = self.preferred_pool().filter(|pool| self.is_able(*pool) && is_candidate(*pool));
         let able = stars.keys().filter(|pool| self.is_able(**pool) && is_candidate(**pool));
-        let missing_paths = |pool| self.star_center(pool).map(|center| self.missing_paths(center));
-        let best =
-            able.min_by_key(|pool| (missing_paths(**pool), self.election.load.pool(**pool), **pool)).copied();
+        let flaws = |pool| {
+            self.star_center(pool).map(|center| (self.election.health(center), self.missing_paths(center)))
+        };
+        let best = able.min_by_key(|pool| (flaws(**pool), self.election.load.pool(**pool), **pool)).copied();
         let kept = current.filter(|choice| stars.contains_key(&choice.holder));
         let of = |holder, cause| Choice { holder, cause, since: Timestamp::default(), evidence: None };
         let center =
@@ -137,8 +142,12 @@ impl Succession<'_> {
                 return next;
             }
             let verdict = self.star_center(pool).map(|center| self.election.verdicts.of(center));
+            let unwell = self.star_center(pool).and_then(|center| self.check_well(center).err());
             let why = match verdict {
                 None => "it has no star-center".into(),
+                Some(Verdict::Able { .. }) if let (Some(why), None) = (unwell, self.election.gateway) => {
+                    format!("its star-center is {why}")
+                }
                 // A gateway is down until its pool has the role.
                 Some(Verdict::Able { since })
                     if self.election.is_back(*since) || self.election.gateway.is_some() =>
@@ -161,7 +170,8 @@ impl Succession<'_> {
             };
             step.findings.push(Finding::PreferredPoolPassedOver { network: self.network.id, pool, why });
         }
-        next.filter(|next| next.cause == Cause::Moved)
+        next.filter(|next| matches!(next.cause, Cause::Moved | Cause::Sick))
+            .or_else(|| self.relieve_root(center))
     }
 
     /// One step toward another pool-center.
@@ -200,7 +210,10 @@ impl Succession<'_> {
             [Some(root), old.standby].into_iter().flatten().filter_map(|host| self.host(host)).collect();
         if !next.is_drained {
             let cannot = || leaving.iter().find_map(|host| self.cannot_drain(None, host.id));
-            let wait = self.settling().or_else(cannot);
+            // A gateway is down until its pool has the role.
+            let root = heads[0].filter(|_| self.election.gateway.is_none());
+            let wait =
+                self.settling().or_else(cannot).or_else(|| self.untested(&self.with_next(*next), root?));
             if wait.is_some() {
                 return wait;
             }

@@ -136,6 +136,7 @@ impl Succession<'_> {
         star.drained = star.drained.filter(|drain| is_member(&drain.host));
         let keeps_vlan = |host| self.vlan_deficit(host, star.center.holder).is_none();
         star.next = star.next.filter(|next| self.is_fit(next.host, pool) && keeps_vlan(next.host));
+        star.next = star.next.filter(|next| !self.would_sicken(star.center.holder, next.host));
         let goal = self.center_with_vlan(pool, &star).or_else(|| self.goal(pool, &star, &mut step));
         if !self.has_hosts_below(pool) {
             if let Some(next) = goal {
@@ -182,7 +183,11 @@ impl Succession<'_> {
             }
             let standing = |host| match self.vlan_deficit(preferred, center) {
                 Some(obstacle) => Err(obstacle.to_string()),
-                None => self.with_proof(host, center, self.election.eligibility(host)?),
+                None => {
+                    let since = self.election.eligibility(host)?;
+                    self.check_well(preferred)?;
+                    self.with_proof(host, center, since)
+                }
             };
             let why = match self.host(preferred).map(standing) {
                 Some(Ok(since)) if is_disabled || self.election.is_back(since) => {
@@ -198,7 +203,7 @@ impl Succession<'_> {
             };
             step.findings.push(Finding::PreferredPassedOver { network, pool, host: preferred, why });
         }
-        let asked = star.next.filter(|next| is_disabled || next.cause == Cause::Moved);
+        let asked = star.next.filter(|next| is_disabled || matches!(next.cause, Cause::Moved | Cause::Sick));
         if asked.is_some() {
             return asked;
         }
@@ -208,13 +213,20 @@ impl Succession<'_> {
                 star.standby.filter(|host| self.is_electable(*host)),
                 self.election.best(hosts, Some(center)),
             ];
-            if let Some(host) =
-                able.into_iter().flatten().find(|host| self.vlan_deficit(*host, center).is_none())
-            {
-                return Some(NextCenter { host, cause: Cause::Disabled });
-            }
-            if able != [None; 2] {
+            let with_vlan =
+                able.into_iter().flatten().filter(|host| self.vlan_deficit(*host, center).is_none());
+            if let Some(host) = with_vlan.min_by_key(|host| self.election.health(*host)) {
+                if !self.would_sicken(center, host) {
+                    return Some(NextCenter { host, cause: Cause::Disabled });
+                }
+                standing = Some(Err("drained, but all other available hosts are sick".into()));
+            } else if able != [None; 2] {
                 standing = Some(Err("drained, but the last available host with the gateway's VLAN".into()));
+            }
+        } else if let Some(relief) = self.relieve_center(pool, star) {
+            match relief {
+                Ok(next) => return Some(next),
+                Err(why) => standing = Some(Err(why)),
             }
         }
         if let Some(Err(why)) = standing {
@@ -229,6 +241,7 @@ impl Succession<'_> {
             Resilience::Single => None,
             Resilience::Dual => self
                 .standby_with_vlan(pool, star)
+                .or_else(|| self.relieve_standby(pool, star))
                 .or(star.standby)
                 .filter(|standby| self.is_fit(*standby, pool))
                 .or_else(|| {
@@ -343,7 +356,8 @@ impl Succession<'_> {
         if star.drained.is_none_or(|drain| drain.host != center.id || drain.extent == DrainExtent::Announced)
         {
             star.drained = None;
-            if let Some(wait) = self.settling().or_else(|| self.cannot_drain(Some(pool), center.id)) {
+            let wait = self.settling().or_else(|| self.cannot_drain(Some(pool), center.id));
+            if let Some(wait) = wait.or_else(|| self.untested(&with, standby)) {
                 return Some(wait);
             }
             let is_at_once = self.is_root_pool(pool) || standby.uplinks == Uplinks::One;

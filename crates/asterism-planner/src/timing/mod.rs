@@ -83,8 +83,37 @@ pub const ALARM_WINDOW: Duration = secs(60);
 pub const FLAPPING_TOTAL: Duration = secs(3);
 /// That problem ends after this time without a further outage.
 pub const FLAPPING_OVER: Duration = secs(30);
-/// After this time, a host that was slowed down tries the next shorter BFD interval.
-pub const OVERLOAD_RETRY: Duration = secs(3600);
+/// After this time, a host or a link whose BFD was relaxed tries the next faster step. Each try doubles it.
+pub const BFD_RETRY: Duration = secs(180);
+
+// Test packets.
+
+/// The time from one round of tests to the next.
+pub const ROUND: Duration = secs(3);
+/// The same while a path is troubled.
+pub const CLOSE_ROUND: Duration = ms(1500);
+/// The time between two bursts of one host.
+pub const TEST_SLOT: Duration = ms(40);
+/// How long a switch may take to show received packets in its counters.
+pub const COUNTING: Duration = ms(600);
+/// How long changes are collected before the paths are listed again. The writes of a failover come first.
+pub const SURVEY_DELAY: Duration = ms(50);
+/// How long changes and moves wait for a new bridge to call the leader.
+pub const BRIDGE_CALL: Duration = secs(3);
+/// How long they wait for the result of a path. Also how long a host must be absent for a note.
+pub const PATH_PROOF: Duration = secs(10);
+/// How long a result counts if it can't be renewed.
+pub const PATH_RESULT: Duration = secs(60);
+/// How long a host may take to report its traffic. A switch writes its counters every five seconds.
+pub const TRAFFIC_KNOWN: Duration = secs(12);
+/// How long the comparison of paths may look for a lossy host before the loss is reported without one.
+pub const BLAME: Duration = secs(25);
+/// How long a new leader may take to find the faults that the last one knew.
+pub const REMEASURING: Duration = secs(40);
+/// How long a host that was sick must be well before it gets a role.
+pub const RECOVERY: Duration = secs(120);
+/// Loss that begins so soon after a host has replaced a sick center may come from the star's traffic.
+pub const LOSS_WITH_ROLE: Duration = secs(20);
 
 // Links between pools.
 
@@ -93,8 +122,6 @@ pub const OVERLOAD_RETRY: Duration = secs(3600);
 pub const CUT_OFF: Duration = secs(3);
 /// The same if a link loses packets, or BFD is slowed down. Tunnels then fail and return at different times.
 pub const CUT_OFF_WITH_LOSS: Duration = secs(30);
-/// After this time, a link that lost packets tries the next lower multiplier. Each try doubles it.
-pub const LOSSY_LINK_RETRY: Duration = secs(600);
 
 pub(crate) const fn cut_off(is_lossy: bool) -> Duration {
     if is_lossy { CUT_OFF_WITH_LOSS } else { CUT_OFF }

@@ -51,11 +51,16 @@ const _: () = {
 
     within(&[BFD_START, BFD_REPORT], FALSE_ALARM, "no tunnel could return soon enough to be a false alarm");
     within(&[FLAPPING_OVER], ALARM_WINDOW, "outages would be forgotten while their problem lasts");
-    within(&[ALARM_WINDOW], OVERLOAD_RETRY, "BFD would speed up while old alarms count");
-    within(&[ALARM_WINDOW], LOSSY_LINK_RETRY, "a multiplier would fall while old alarms count");
+    within(&[ALARM_WINDOW], BFD_RETRY, "BFD would speed up while old alarms count");
     within(&[BFD_START], CUT_OFF, "a link that returns would move the center whose tunnels come up last");
     within(&[STABLE_TUNNEL], CUT_OFF_WITH_LOSS, "a lossy link would move a center sooner than a good one");
     within(&[fabric, PROGRAMMING], OUTAGE_SHORTEST, "each election would be recorded as outages of links");
+
+    within(&[REVALIDATION], COUNTING, "packets that are not counted yet would look lost");
+    within(&[BRIDGE_CALL, ROUND], PATH_PROOF, "a wait would end before the first test");
+    within(&[ROUND, TRAFFIC_KNOWN], BLAME, "a path would be blamed before its hosts can be");
+    within(&[BRIDGE_CALL, ROUND, BLAME], REMEASURING, "a new leader would end alarms that still hold");
+    within(&[REMEASURING], secs(60), "PATHS promises that `verify` fails within a minute");
 
     within(&[IKE_COLLISION], IPSEC_TIMEOUT, "a repair would interrupt daemons that are about to connect");
     within(&[IPSEC_TIMEOUT, IPSEC_PAUSE, IPSEC_HEAD_START], agreement, "elections would precede a repair");

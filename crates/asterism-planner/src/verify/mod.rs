@@ -19,6 +19,7 @@ use crate::{
 pub use asterism_model::problem::Kind;
 use checked::Checked;
 use flapping::detection_time;
+pub use full_size::unproven_mtu;
 pub use pending::pending;
 pub use problem::{Place, Problem, Severity, Verification};
 pub use shared::{guest_tags_note, is_detached};
@@ -79,6 +80,7 @@ fn verify_within(state: &NetworkState, view: View<'_>, scope: &Scope) -> Verific
     inspector.inspect_stranded();
     inspector.inspect_pools(owners);
     inspector.found.problems.iter_mut().for_each(|problem| checked.resolve(problem));
+    inspector.inspect_paths();
     inspector.found.problems.sort();
     inspector.found
 }
@@ -330,8 +332,10 @@ impl Inspector<'_> {
 mod binding;
 mod checked;
 mod flapping;
+mod full_size;
 mod gateway;
 mod links;
+mod paths;
 mod pending;
 mod pools;
 mod problem;

@@ -1,6 +1,6 @@
 //! The result of a verification.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use asterism_model::{
     HostId, NetworkId, PoolId,
@@ -16,6 +16,9 @@ pub struct Verification {
     pub hosts: usize,
     /// The number of pairs of hosts with a tunnel in a network. Shared tunnels count once.
     pub links: usize,
+    /// The paths of these links that have a result of test packets, and the age of the oldest.
+    pub measured_paths: usize,
+    pub oldest_measurement: Option<Duration>,
 }
 
 impl Verification {

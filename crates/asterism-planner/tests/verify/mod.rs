@@ -405,6 +405,7 @@ mod mesh;
 mod outages;
 mod removals;
 mod shared;
+mod sickness;
 mod sites;
 mod traffic;
 mod tunnel_bridges;

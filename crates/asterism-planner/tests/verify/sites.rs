@@ -276,7 +276,7 @@ fn a_lossy_link_gets_a_higher_multiplier_in_steps_and_returns_in_steps() {
         }
         assert!(super::found(&sites.world, None).problems.iter().any(|it| it.kind == Kind::LossyLink));
         for (multiplier, times) in [(Some("10"), 1), (None, 2)] {
-            sites.world.pass(timing::LOSSY_LINK_RETRY * times);
+            sites.world.pass(timing::BFD_RETRY * times);
             sites.world.settle();
             assert_eq!(sites.multiplier(root, far[0]), multiplier);
         }

@@ -364,7 +364,7 @@ pub fn operation() -> impl Strategy<Value = Operation> {
         1 => (option::of(any::<u32>()), option::of(any::<bool>()), tunnels()).prop_map(|it| {
             let (bfd_budget, is_active, default_tunnels) = it;
             let mode = is_active.map(|is_active| if is_active { Mode::Active } else { Mode::ReadOnly });
-            Operation::ChangeSettings(SettingsChange { bfd_budget, mode, default_tunnels, auto_extend: None })
+            Operation::ChangeSettings(SettingsChange { bfd_budget, mode, default_tunnels, ..Default::default() })
         }),
     ]
 }

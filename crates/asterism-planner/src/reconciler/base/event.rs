@@ -8,7 +8,10 @@ use asterism_model::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::Settings;
+use crate::{
+    Settings,
+    paths::{PathNews, Round},
+};
 
 /// Something that happened. Events carry complete pictures, never differences, so a late or repeated event
 /// does no harm.
@@ -36,6 +39,8 @@ pub enum Event {
     PoolCalled { pool: PoolId, ticket: u64, outcome: CallOutcome },
     /// The result of [`Action::Propose`].
     Proposed { operation: Operation, outcome: ProposalOutcome },
+    /// News of the bridges for test packets, or the result of [`Action::TestPaths`].
+    Paths(PathNews),
     /// Time has passed: the requested deadline has been reached.
     Wake,
     /// This controller no longer leads. There are no further actions.
@@ -116,6 +121,8 @@ pub enum Action {
         ticket: u64,
         call: PoolCall,
     },
+    /// Make hosts send and count test packets.
+    TestPaths(Arc<Round>),
     /// Propose an operation to the log.
     Propose(Operation),
     /// A host or the log knows a newer leader: stop leading.

@@ -28,6 +28,8 @@ pub enum Stale<'a> {
     Networks(HostId, Scope),
     /// That of a host's carriers.
     Carriers(HostId),
+    /// That of its bridge for test packets.
+    PathBridge(HostId),
     /// Those that withheld a tunnel in these networks.
     Withheld(&'a Scope),
     /// Those that withheld a tunnel at this host, or a carrier at any host.
@@ -45,8 +47,8 @@ impl Lanes {
                     lane.schedule(scope);
                 }
             }
-            Stale::Carriers(host) => {
-                // Any comparison includes all carriers.
+            Stale::Carriers(host) | Stale::PathBridge(host) => {
+                // Any comparison includes these.
                 let any = carrier_network(Encapsulation::default(), 0);
                 self.invalidate(Stale::Networks(host, Scope::of(any)));
             }

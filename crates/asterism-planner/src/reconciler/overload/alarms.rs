@@ -3,6 +3,9 @@
 //! A single bad path looks like a busy host, so most peers must agree, and most peers in the host's own pool.
 //! Both ends see each alarm; it counts against the one that has trouble with more peers. Alarms between pools
 //! that neither end explains count against the link.
+//!
+//! Test packets overrule this where they show a lossy host. They can't replace it: a switch that stalls
+//! delays them, and loses none.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -11,6 +14,7 @@ use asterism_model::{FeatureLevel, HostId, NetworkState, PoolLink};
 use crate::{
     Tick,
     evidence::{Interruption, TunnelEvidence},
+    paths::PathTable,
     reconciler::{base::Context, hosts::Lanes},
     timing,
 };
@@ -52,22 +56,31 @@ pub struct Blame<'a> {
     pub alarms: &'a Alarms,
     pub state: &'a NetworkState,
     pub lanes: &'a Lanes,
+    pub measured: &'a PathTable,
     pub now: Tick,
 }
 
 impl Blame<'_> {
     pub fn is_overloaded(&self, host: HostId) -> bool {
+        if self.measured.is_lossy(host) {
+            return self.peers_with(ALARMS, host).next().is_some();
+        }
         // The other peers may not have reported the last alarm yet.
         let troubled = |host| self.peers_with(ALARMS - 1, host);
         let own = troubled(host).count();
-        let is_to_blame = |peer| troubled(peer).count() > own && self.points_to(peer, troubled(peer));
+        let is_to_blame = |peer| {
+            self.measured.is_lossy(peer)
+                || troubled(peer).count() > own && self.points_to(peer, troubled(peer))
+        };
         self.points_to(host, self.peers_with(ALARMS, host).filter(|peer| !is_to_blame(*peer)))
     }
 
     pub fn is_lossy(&self, link: PoolLink) -> bool {
         let [near, far] = link.pools().map(|pool| {
             let hosts = self.alarms.0.keys().copied().filter(|host| self.state.pool_of(*host) == Some(pool));
-            BTreeSet::from_iter(hosts.filter(|host| !self.points_to(*host, self.peers_with(1, *host))))
+            BTreeSet::from_iter(hosts.filter(|host| {
+                !self.measured.is_lossy(*host) && !self.points_to(*host, self.peers_with(1, *host))
+            }))
         });
         let paths = near.iter().flat_map(|host| &self.alarms.0[host]).filter(|(peer, _)| far.contains(peer));
         let mut alarms = Vec::from_iter(paths.flat_map(|(_, alarms)| self.recent(alarms)));

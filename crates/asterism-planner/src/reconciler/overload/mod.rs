@@ -19,6 +19,7 @@ use super::{
 use crate::{
     Tick,
     evidence::{Interruption, Interruptions},
+    paths::PathTable,
     timing,
 };
 
@@ -26,7 +27,7 @@ use crate::{
 const STEPS_MS: [u32; 4] = [100, 300, 1000, 3000];
 /// The multipliers of a link. With random loss of 30 % and 65 %, a tunnel then fails less than once an hour.
 const MULTIPLIERS: [u32; 2] = [10, 30];
-/// How often [`timing::LOSSY_LINK_RETRY`] doubles at most.
+/// How often [`timing::BFD_RETRY`] doubles at most.
 const MOST_DOUBLINGS: u32 = 3;
 
 #[derive(Default)]
@@ -38,8 +39,8 @@ pub struct Overload {
     due: BTreeSet<[HostId; 2]>,
     /// When each of them tries faster detection.
     retries: BTreeMap<Subject, Tick>,
-    /// How often each link has tried this.
-    tries: BTreeMap<PoolLink, u32>,
+    /// How often each has tried this.
+    tries: BTreeMap<Subject, u32>,
 }
 
 /// What has a setting for BFD in the state: a host's shortest interval, or a link's multiplier.
@@ -65,7 +66,10 @@ impl Overload {
     pub fn follow_state(&mut self, before: &NetworkState, state: &NetworkState, now: Tick) {
         let removed = before.hosts().keys().filter(|host| !state.hosts().contains_key(host));
         removed.for_each(|host| self.alarms.forget_host(*host));
-        self.tries.retain(|link, _| link.pools().iter().all(|pool| state.pools().contains_key(pool)));
+        self.tries.retain(|subject, _| match subject {
+            Subject::Host(host) => state.hosts().contains_key(host),
+            Subject::Link(link) => link.pools().iter().all(|pool| state.pools().contains_key(pool)),
+        });
         let (old, new) = (settings(before), settings(state));
         for subject in old.keys().chain(new.keys()).filter(|it| old.get(it) != new.get(it)) {
             // A new setting needs new evidence.
@@ -75,16 +79,24 @@ impl Overload {
         self.retries.retain(|subject, _| new.contains_key(subject));
     }
 
-    pub fn step(&mut self, context: &Context, lanes: &Lanes, outbox: &mut Outbox, now: Tick) {
+    pub fn step(
+        &mut self,
+        context: &Context,
+        lanes: &Lanes,
+        measured: &PathTable,
+        outbox: &mut Outbox,
+        now: Tick,
+    ) {
         let (state, epoch, mut changes) = (&*context.state, context.leadership.epoch, BTreeMap::new());
         for (subject, _) in Vec::from_iter(self.retries.extract_if(.., |_, at| *at <= now)) {
-            if let Subject::Link(link) = subject {
-                *self.tries.entry(link).or_default() += 1;
+            if !loses_packets(measured, subject) {
+                *self.tries.entry(subject).or_default() += 1;
+                changes.insert(subject, faster(context, subject));
             }
             self.schedule_retry(subject, now);
-            changes.insert(subject, faster(context, subject));
         }
-        let (due, blame) = (std::mem::take(&mut self.due), Blame { alarms: &self.alarms, state, lanes, now });
+        let (due, blame) =
+            (std::mem::take(&mut self.due), Blame { alarms: &self.alarms, state, lanes, measured, now });
         let links = BTreeSet::from_iter(due.iter().filter_map(|[host, peer]| state.pool_link(*host, *peer)));
         let links = links.into_iter().filter(|link| blame.is_lossy(*link)).map(Subject::Link);
         let hosts = BTreeSet::from_iter(due.into_iter().flatten());
@@ -111,14 +123,8 @@ impl Overload {
     }
 
     fn schedule_retry(&mut self, subject: Subject, now: Tick) {
-        let pause = match subject {
-            Subject::Host(_) => timing::OVERLOAD_RETRY,
-            Subject::Link(link) => {
-                let tries = self.tries.get(&link).map_or(0, |tries| MOST_DOUBLINGS.min(*tries));
-                timing::doubled(timing::LOSSY_LINK_RETRY, tries)
-            }
-        };
-        self.retries.insert(subject, now + pause);
+        let tries = self.tries.get(&subject).map_or(0, |tries| MOST_DOUBLINGS.min(*tries));
+        self.retries.insert(subject, now + timing::doubled(timing::BFD_RETRY, tries));
     }
 
     fn forget_alarms(&mut self, state: &NetworkState, subject: Subject) {
@@ -126,6 +132,14 @@ impl Overload {
             Subject::Host(host) => self.alarms.forget_host(host),
             Subject::Link(link) => self.alarms.forget_link(state, link),
         }
+    }
+}
+
+/// Faster BFD would fail again while test packets still show the loss.
+fn loses_packets(measured: &PathTable, subject: Subject) -> bool {
+    match subject {
+        Subject::Host(host) => measured.is_lossy(host),
+        Subject::Link(link) => measured.is_lossy_link(link),
     }
 }
 

@@ -41,11 +41,11 @@ fn a_host_is_slowed_down_in_steps_and_returns_in_steps() {
     assert_eq!(flap(&mut world, [500, 2000], cut_leaf), [0, 0, 300]);
     assert_eq!(flap(&mut world, [500, 2000], cut_leaf), [0, 0, 1000]);
     world.elect();
-    for interval in ["1000", "300", "100"] {
+    for (interval, times) in [("1000", 1), ("300", 2), ("100", 4)] {
         world.settle();
         let (_, tunnel) = world.hosts[&LEAF].tunnel(NetworkId(1), HostId(1)).unwrap();
         assert_eq!(tunnel.bfd.get("min_rx"), Some(interval));
-        world.pass(timing::OVERLOAD_RETRY);
+        world.pass(timing::BFD_RETRY * times);
     }
 }
 

@@ -71,7 +71,7 @@ impl Fixture {
                 }
                 Action::Disconnect { host } => self.actions.push(format!("disconnect {host}")),
                 Action::Claim { .. } => {}
-                Action::Transact { .. } | Action::StepDown { .. } => {
+                Action::TestPaths(_) | Action::Transact { .. } | Action::StepDown { .. } => {
                     panic!("no host answers: {action:?}")
                 }
             }

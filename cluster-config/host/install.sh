@@ -51,7 +51,7 @@ require_no_other_identity() {
     case $(root_key ovn-remote) in
         *ssl:*) fail "OVN connects with TLS, and would lose its identity; $remedy" ;;
     esac
-    case $(vsctl --bare --columns=target list Controller) in
+    case $(vsctl --bare --columns=target,external_ids --format=csv list Controller | grep -v asterism-network) in
         *ssl:*) fail "a bridge reaches its OpenFlow controller with TLS, and would lose its identity; $remedy" ;;
     esac
 }

@@ -187,6 +187,7 @@ test!(settings_are_shown_and_changed, |setup| {
         mode:         active
         auto-extend:  off
         tunnels:      own by default
+        paths:        measured
         $ cluster settings --mode read-only --wait committed
         settings changed (committed, revision 1)
         $ cluster settings -o json
@@ -197,7 +198,8 @@ test!(settings_are_shown_and_changed, |setup| {
           "bfd_budget": 4000,
           "mode": "read_only",
           "auto_extend": false,
-          "default_tunnels": "own"
+          "default_tunnels": "own",
+          "measure_paths": true
         }
     "#]]);
 });

@@ -148,7 +148,10 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("pool_check", "CheckItem", &[]),
     ("pool_vm", "PoolVm", &[]),
     ("secrets", "RotateSecretsResponse", &[Named("RotatedView"), Hidden("left")]),
-    ("settings", "Settings", &[Computed("default_tunnels", "Option<String>"), Omitted("default_tunnels")]),
+    ("settings", "Settings", &[
+        Computed("default_tunnels", "Option<String>"),
+        Omitted("default_tunnels measure_paths"),
+    ]),
     ("sharing", "Sharing", &[]),
     ("topology", "Topology", &[
         Omitted("sharing gateway still_open"),
@@ -164,18 +167,23 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("topology", "Drain", &[]),
     ("topology", "Star", &[]),
     ("topology", "Member", &[Named("StarMemberView"), Omitted("vms")]),
-    ("topology", "Link", &[Omitted("traffic")]),
+    ("topology", "Link", &[Omitted("traffic measurement")]),
+    ("topology", "PathMeasurement", &[
+        Added { name: "text", kind: "String", after: "age_seconds", doc: "As one phrase." },
+    ]),
     ("traffic", "Traffic", &[Required("sent received")]),
     ("traffic", "Rate", &[]),
     ("upgrade", "FinalizeUpgradeResponse", &[Named("FinalizedView")]),
     ("verification", "Verification", &[
         Hidden("mark slowed_failover"),
+        Omitted("measured"),
         Added { name: "is_well", kind: "bool", after: "mark", doc: "Nothing is worse than a note." },
     ]),
     ("verification", "Problem", &[
         Omitted("shared_with remedy ports pools harm id cause vms vms_at_risk"),
         Hidden("is_local has_unknown_vms is_maintenance"),
     ]),
+    ("verification", "MeasuredPaths", &[]),
     ("verification", "AffectedVm", &[Hidden("key")]),
     ("vif_map", "VifMap", &[
         Added { name: "map", kind: "BTreeMap<String, String>", after: "vifs",

@@ -140,7 +140,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         stopped: stopped.clone(),
         credentials: watch_credentials.clone(),
         firewall: config.firewall,
-        firewall_thread: flows.handle(),
+        openflow_thread: flows.handle(),
         record_dir: config.record_dir.clone(),
     }));
     let mut tasks = Tasks::default();

@@ -40,8 +40,11 @@ impl Context {
         mut operation: v1::write_request::Operation,
         done: String,
     ) -> Result<()> {
-        // Replicas that can preview may still drop this field, so a successful preview proves nothing.
-        if operation.tunnels_mut().is_some_and(|mode| *mode == i32::from(v1::TunnelMode::Shared)) {
+        // Replicas that can preview may still drop these fields, so a successful preview proves nothing.
+        let sets_measuring = matches!(&operation, v1::write_request::Operation::ChangeSettings(it) if it.measure_paths.is_some());
+        if sets_measuring
+            || operation.tunnels_mut().is_some_and(|mode| *mode == i32::from(v1::TunnelMode::Shared))
+        {
             self.require_features(operation.clone()).await?;
         }
         let change = Change::Write(v1::WriteRequest { request_id: None, operation: Some(operation.clone()) });

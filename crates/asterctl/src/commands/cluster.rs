@@ -178,6 +178,7 @@ Examples:
   asterctl settings --bfd-budget 8000
   asterctl settings --auto-extend on
   asterctl settings --default-tunnels shared
+  asterctl settings --measure-paths off
   asterctl settings --mode read-only && asterctl verify
   asterctl settings --mode active")]
 pub struct Settings {
@@ -196,6 +197,10 @@ pub struct Settings {
     /// Tunnels of new networks that are created without --tunnels. Existing networks keep theirs
     #[arg(long, value_enum, value_name = "TUNNELS")]
     default_tunnels: Option<TunnelMode>,
+
+    /// Send test packets between hosts, and move roles away from a host that loses them
+    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    measure_paths: Option<bool>,
 
     #[command(flatten)]
     consistency: ConsistencyArgs,
@@ -222,6 +227,7 @@ impl Settings {
             mode: self.mode,
             auto_extend: self.auto_extend,
             default_tunnels: self.default_tunnels,
+            measure_paths: self.measure_paths,
         };
         (change != SettingsChange::default()).then_some(Operation::ChangeSettings(change))
     }

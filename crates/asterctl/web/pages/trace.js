@@ -20,7 +20,8 @@ import { card, facts, heading, hostLink, loaded, networkLink, note, prose } from
  * @property {End} to
  * @property {{ mode: string, is_allowed: boolean | null, text: string }} [firewall]
  * @property {string[]} path
- * @property {{ from: string, to: string, state_at_from: string, state_at_to: string }[]} tunnels
+ * @property {{ from: string, to: string, state_at_from: string, state_at_to: string,
+ *   measurement?: { text: string } }[]} tunnels
  * @property {{ severity: string, text: string, remedy?: string }[]} problems
  */
 
@@ -75,6 +76,9 @@ function traceCard(trace) {
     facts({
       Path: path.length > 0 ? path.map((host, i) => [i > 0 && " → ", hostLink(host)]) : "not connected",
       Tunnels: tunnels.map((it) => h("p", `${it.from} (${it.state_at_from}) – ${it.to} (${it.state_at_to})`)),
+      "Test packets":
+        tunnels.some((it) => it.measurement) &&
+        tunnels.map((it) => h("p", `${it.from} to ${it.to}: ${it.measurement?.text ?? "not measured"}`)),
       MTU: mtu,
     }),
   );

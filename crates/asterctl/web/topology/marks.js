@@ -32,7 +32,8 @@ export function memberState({ health, standing }) {
   return [health === "alive" ? "ok" : "unknown", health];
 }
 
-export function linkState({ state, is_active, is_backup, is_direct }) {
+export function linkState({ state, is_active, is_backup, is_direct, measurement }) {
+  if (state === "up" && measurement?.is_bad) return ["warning", "lossy"];
   if (state === "up" && is_direct && !is_active) return ["note", "probe"];
   if (state === "up" && is_active && is_backup) return ["note", "detour"];
   if (state === "up") return (is_active ?? !is_backup) ? ["ok", "active"] : ["note", "backup"];

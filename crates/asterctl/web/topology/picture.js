@@ -128,7 +128,8 @@ function drawLink(scene, link) {
   const isIdleBackup = state === "backup" || (state === "unknown" && link.is_backup);
   if (isIdleBackup && scene.isCompact && !isRelated) return null;
   // A link that was never up is unknown.
-  const isFaulty = state === "down" || (state === "unknown" && from.health === "alive" && to.health === "alive");
+  const isNeverUp = state === "unknown" && from.health === "alive" && to.health === "alive";
+  const isFaulty = state === "down" || state === "lossy" || isNeverUp;
   if (link.is_direct && scene.hidesDirectLinks && !isFaulty && !isRelated) return null;
   const d = linkPath(from, to);
   const color = poolOf(link.from) === poolOf(link.to) ? scene.colors.get(poolOf(link.from)) : "trunk";

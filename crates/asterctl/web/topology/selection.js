@@ -102,6 +102,7 @@ function linkDetails(link) {
       From: [hostLink(link.from), ` (${link.state_at_from})`],
       To: [hostLink(link.to), ` (${link.state_at_to})`],
       BFD: link.interval_ms > 0 && `every ${link.interval_ms} ms`,
+      "Test packets": link.measurement?.text,
       Sent: link.traffic && rate(link.traffic.sent),
       Received: link.traffic && rate(link.traffic.received),
     },

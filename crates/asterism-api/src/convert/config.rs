@@ -29,6 +29,12 @@ pub fn exported_configuration(
             network.tunnels.get_or_insert(TunnelMode::Own);
         }
     }
+    if let Some(settings) = &mut configuration.settings
+        && is_explicit
+        && state.measures_paths()
+    {
+        settings.measure_paths = Some(true);
+    }
     let json =
         serde_json::to_string(&configuration).map_err(|error| ApiError::Internal(error.to_string()))?;
     Ok(v1::ExportedConfiguration { index, json })

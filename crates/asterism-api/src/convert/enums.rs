@@ -55,7 +55,7 @@ macro_rules! mirror {
 }
 
 mirror!(Authentication { Keys, Certificates });
-mirror!(Cause { First, Preferred, Disabled, Removed, Dead, CutOff, Moved });
+mirror!(Cause { First, Preferred, Disabled, Removed, Dead, CutOff, Moved, Sick });
 mirror!(Datapath { System, Netdev });
 mirror!(Detection { Normal, Fast });
 mirror!(DrainExtent { Announced, Standby, All, Cut });

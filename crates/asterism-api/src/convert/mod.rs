@@ -11,6 +11,7 @@ mod event;
 pub mod firewall;
 pub mod gateway;
 mod host;
+mod measurement;
 mod network;
 mod operation;
 mod problem;

@@ -13,6 +13,7 @@ pub fn settings(settings: &ClusterSettings) -> v1::Settings {
         bfd_budget: settings.bfd_budget,
         mode: v1::Mode::from(settings.mode).into(),
         auto_extend: settings.auto_extend,
+        measure_paths: Some(settings.measure_paths),
         default_tunnels: v1::TunnelMode::from(settings.default_tunnels).into(),
     }
 }
@@ -24,6 +25,7 @@ pub(super) fn change_from_proto(message: v1::ChangeSettings) -> Result<SettingsC
         bfd_budget: message.bfd_budget,
         mode,
         auto_extend: message.auto_extend,
+        measure_paths: message.measure_paths,
         default_tunnels,
     })
 }
@@ -34,6 +36,7 @@ pub(super) fn change_to_proto(change: SettingsChange) -> v1::ChangeSettings {
         bfd_budget: change.bfd_budget,
         mode: mode.into(),
         auto_extend: change.auto_extend,
+        measure_paths: change.measure_paths,
         default_tunnels: sharing::to_proto(change.default_tunnels),
     }
 }

@@ -74,6 +74,7 @@ fn settings_change() -> impl Strategy<Value = SettingsChange> {
             bfd_budget,
             mode,
             auto_extend,
+            measure_paths: auto_extend.map(|is_on: bool| !is_on),
             default_tunnels,
         },
     )

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use asterism_api::v1::{self, LinkState};
 
 use super::table::first_names;
-use crate::view::shape::is_mesh;
+use crate::view::{shape::is_mesh, topology::bad_path};
 
 /// The links of a mesh of 12 hosts.
 const MAX_DRAWN: usize = 66;
@@ -37,7 +37,9 @@ fn is_faulty(link: &v1::Link, alive: &BTreeSet<&String>) -> bool {
 /// The links of a drawing. Of many direct links, only the faulty ones.
 pub fn drawn_links(topology: &v1::Topology) -> impl Iterator<Item = &v1::Link> {
     let (is_crowded, alive) = (is_crowded(topology), hosts_with(topology, v1::Health::Alive));
-    topology.links.iter().filter(move |link| !(is_crowded && link.is_direct) || is_faulty(link, &alive))
+    topology.links.iter().filter(move |link| {
+        !(is_crowded && link.is_direct) || is_faulty(link, &alive) || bad_path(link).is_some()
+    })
 }
 
 /// A caption for a drawing that omits links.

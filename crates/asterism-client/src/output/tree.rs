@@ -14,7 +14,7 @@ use crate::view::{
     gateway::GatewayView,
     shape::{is_mesh, shape_word},
     time, time_short,
-    topology::{root_of, uplinks},
+    topology::{bad_path, root_of, uplinks},
     word,
 };
 
@@ -181,6 +181,7 @@ fn cause(center: &v1::Choice) -> &'static str {
         v1::Cause::Removed => "the previous one was removed,",
         v1::Cause::Dead => "the previous one died,",
         v1::Cause::CutOff => "the previous one was cut off,",
+        v1::Cause::Sick => "the previous one lost packets,",
         v1::Cause::Moved => "moved here,",
     }
 }
@@ -240,6 +241,9 @@ fn remarks(topology: &v1::Topology, member: &v1::Member) -> Vec<String> {
         if link.is_backup && link.is_active() {
             remarks.push(format!("detour through {}", link.to));
         }
+    }
+    for link in topology.links.iter().filter(|link| link.from == member.host) {
+        remarks.extend(bad_path(link).map(|it| format!("✗ bad path to {}: {}", link.to, it.describe())));
     }
     remarks
 }

@@ -50,11 +50,22 @@ impl<'a> Path<'a> {
     /// The tunnels in the direction of the frames. Of a broken path, all between its hosts.
     pub fn tunnels(&self, topology: &v1::Topology) -> Vec<TunnelView> {
         let tunnel = |link: &v1::Link, start: &str| {
-            let LinkView { from, to, state_at_from, state_at_to, .. } = link.clone().into();
+            let LinkView { from, to, state_at_from, state_at_to, measurement, .. } = link.clone().into();
             if from == start {
-                TunnelView { from, to, state_at_from, state_at_to }
+                TunnelView { from, to, state_at_from, state_at_to, measurement }
             } else {
-                TunnelView { from: to, to: from, state_at_from: state_at_to, state_at_to: state_at_from }
+                let back = link.measurement.map(|it| v1::PathMeasurement {
+                    lost: it.lost_back,
+                    lost_back: it.lost,
+                    ..it
+                });
+                TunnelView {
+                    from: to,
+                    to: from,
+                    state_at_from: state_at_to,
+                    state_at_to: state_at_from,
+                    measurement: back.map(Into::into),
+                }
             }
         };
         let links = topology.links.iter().filter(|link| !is_probe(link));
@@ -77,6 +88,9 @@ impl<'a> Path<'a> {
         if is_note && !(uses_tunnels && matches!(problem.kind(), Kind::Detour | Kind::SmallMtu)) {
             return false;
         }
+        if matches!(problem.kind(), Kind::SickHost | Kind::Saturated) && !uses_tunnels {
+            return false;
+        }
         let ends: Vec<&str> =
             [&problem.host, &problem.peer].into_iter().flatten().map(String::as_str).collect();
         match (self, ends.as_slice()) {
@@ -85,7 +99,13 @@ impl<'a> Path<'a> {
                 problem.pools.iter().all(|pool| hosts.iter().any(|host| is_in(host, pool)))
             }
             (Self::Broken(hosts), ends) => ends.iter().all(|end| hosts.contains(end)),
-            // A problem of a whole pool or network does not affect a complete path.
+            (Self::Whole(hosts), []) if matches!(problem.kind(), Kind::LossyLink | Kind::SickPath) => {
+                let pools = BTreeSet::from_iter(problem.pools.iter().map(String::as_str));
+                hosts
+                    .windows(2)
+                    .any(|link| pools == link.iter().filter_map(|host| host.split('/').next()).collect())
+            }
+            // Any other problem of a whole pool or network does not affect a complete path.
             (Self::Whole(_), []) => false,
             // A host may be cut off from the root and still reach its neighbour.
             (Self::Whole(hosts), [host]) => problem.kind() != Kind::CutOff && hosts.contains(host),

@@ -22,6 +22,7 @@ impl View for SettingsView {
             ("mode", self.mode.replace('_', "-")),
             ("auto-extend", if self.auto_extend { "on" } else { "off" }.into()),
             ("tunnels", format!("{} by default", self.default_tunnels.as_deref().unwrap_or("own"))),
+            ("paths", if self.measure_paths == Some(true) { "measured" } else { "not measured" }.into()),
         ])
     }
 }

@@ -27,6 +27,17 @@ impl TopologyView {
     }
 }
 
+impl PathMeasurementView {
+    fn text(measurement: &v1::PathMeasurement) -> String {
+        measurement.describe()
+    }
+}
+
+/// The measurement of a link that loses packets although BFD is up.
+pub fn bad_path(link: &v1::Link) -> Option<v1::PathMeasurement> {
+    link.measurement.filter(|it| it.is_bad && link.state() != v1::LinkState::Down)
+}
+
 /// The star-center of the pool-center.
 pub fn root_of(topology: &v1::Topology) -> Option<&str> {
     let pool = &topology.pool_center.as_ref()?.holder;

@@ -4,7 +4,9 @@ use asterism_api::v1;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{View, firewall::FirewallVerdictView, verification::ProblemView, vm::VmView};
+use super::{
+    View, firewall::FirewallVerdictView, topology::PathMeasurementView, verification::ProblemView, vm::VmView,
+};
 use crate::output::table::{or_none, table};
 
 #[derive(Debug, Serialize, JsonSchema)]
@@ -47,11 +49,21 @@ pub struct TunnelView {
     pub to: String,
     pub state_at_from: String,
     pub state_at_to: String,
+    /// Omitted if its path is not measured.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub measurement: Option<PathMeasurementView>,
 }
 
 impl TunnelView {
-    fn cells(&self) -> Vec<String> {
-        vec![format!("{} - {}", self.from, self.to), format!("{} - {}", self.state_at_from, self.state_at_to)]
+    fn cells(&self, is_any_measured: bool) -> Vec<String> {
+        let mut cells = vec![
+            format!("{} - {}", self.from, self.to),
+            format!("{} - {}", self.state_at_from, self.state_at_to),
+        ];
+        cells.extend(
+            is_any_measured.then(|| self.measurement.as_ref().map_or("not measured", |it| &it.text).into()),
+        );
+        cells
     }
 }
 
@@ -79,8 +91,11 @@ impl View for TraceView {
     fn text(&self) -> String {
         let columns = ["VM OR HOST", "HOST", "PORT", "MAC", "LINK", "MTU", "VLAN"];
         let ends = table(&columns, &[self.from.cells(), self.to.cells()]);
-        let tunnels: Vec<Vec<String>> = self.tunnels.iter().map(TunnelView::cells).collect();
-        let tunnels = if tunnels.is_empty() { String::new() } else { table(&["TUNNEL", "BFD"], &tunnels) };
+        let is_any_measured = self.tunnels.iter().any(|it| it.measurement.is_some());
+        let tunnels = Vec::from_iter(self.tunnels.iter().map(|it| it.cells(is_any_measured)));
+        let columns =
+            Vec::from_iter(["TUNNEL", "BFD"].into_iter().chain(is_any_measured.then_some("TEST PACKETS")));
+        let tunnels = if tunnels.is_empty() { String::new() } else { table(&columns, &tunnels) };
         let path = or_none(&self.path.join(" - "));
         let verdict = if self.problems.is_empty() {
             format!(

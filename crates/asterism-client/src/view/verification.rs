@@ -54,12 +54,15 @@ impl View for VerificationView {
 
     fn text(&self) -> String {
         let Self { networks, hosts, links, .. } = self;
-        let looked = format!(
+        let mut looked = format!(
             "checked {}, {}, {}",
             counted(*networks, "network"),
             counted(*hosts, "host"),
             counted(*links, "link")
         );
+        if let Some(MeasuredPathsView { paths, oldest_seconds }) = self.measured {
+            looked += &format!("; {} measured in the last {} s", counted(paths, "path"), oldest_seconds + 1);
+        }
         if self.problems.is_empty() {
             return format!("all is well: {looked}\n");
         }

@@ -77,6 +77,7 @@ impl AdminService {
             Some(secret) => run_blocking(|| state.after(&secret)?.after(operation))?,
             None => run_blocking(|| state.after(operation))?,
         };
+        self.writer.check_move(operation)?;
         let is_change = next.revision() != state.revision();
         let changed = Resource::changed_by(operation).filter(|_| is_change);
         let changes = run_blocking(|| config::changes(state, &next, &changed));

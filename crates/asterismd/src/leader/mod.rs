@@ -10,6 +10,8 @@ mod history;
 mod lanes;
 mod members;
 mod no_answer;
+mod openflow;
+mod paths;
 mod pools;
 mod record;
 mod seen;
@@ -50,6 +52,8 @@ use crate::{
     replica::traces::Traces,
 };
 use lanes::Lanes;
+use openflow::Switchboard;
+use paths::PathTester;
 use pools::PoolLanes;
 use record::Record;
 use vms::VmRecorder;
@@ -83,7 +87,7 @@ pub struct Context {
     /// For connections to hosts and pools.
     pub credentials: watch::Receiver<CredentialState>,
     pub firewall: FirewallConfig,
-    pub firewall_thread: Handle,
+    pub openflow_thread: Handle,
     /// Where leaderships are recorded, if anywhere.
     pub record_dir: Option<PathBuf>,
 }
@@ -157,8 +161,10 @@ async fn lead(context: &mut Context) {
     tasks.spawn(history::Historian::new(context, epoch).run());
     tasks.spawn(members::record(context.replica.clone(), context.clock.clone(), context.view.subscribe()));
     tasks.spawn(seen::record(context.replica.clone(), context.clock.clone(), context.view.subscribe()));
-    let thread = context.firewall_thread.clone();
+    let thread = context.openflow_thread.clone();
     let mut leading = Leading {
+        switchboard: Switchboard::new(context.firewall, thread.clone()),
+        paths: PathTester::new(thread.clone(), inbox.clone()),
         firewalls: Firewalls::new(context.firewall, thread, context.clock.clone(), context.counters.clone()),
         context,
         reconciler,
@@ -204,6 +210,8 @@ struct Leading<'a> {
     record: Record,
     lanes: Lanes,
     pools: PoolLanes,
+    switchboard: Switchboard,
+    paths: PathTester,
     firewalls: Firewalls,
     inbox: mpsc::Sender<Event>,
     events: mpsc::Receiver<Event>,
@@ -266,6 +274,7 @@ impl Leading<'_> {
                 () = sleep_until(wake.unwrap_or_else(far_away)), if wake.is_some() => self.handle(Event::Wake),
                 () = sleep_until(show.unwrap_or_else(far_away)), if show.is_some() => {}
                 () = self.firewalls.news() => {}
+                () = self.switchboard.news() => {}
                 Some(ended) = self.tasks.join_next() => {
                     if let Err(failed) = ended {
                         error!(%failed, "a task of the leader failed");
@@ -332,6 +341,7 @@ impl Leading<'_> {
                 }
                 Action::DisconnectPool { pool } => self.pools.disconnect(pool),
                 Action::CallPool { pool, ticket, call } => self.pools.call(pool, ticket, call),
+                Action::TestPaths(round) => self.paths.start(round, self.lanes.traffic()),
                 Action::Propose(operation) => self.propose(operation),
                 Action::StepDown { reason } => {
                     warn!(reason, "stepping down");
@@ -411,8 +421,10 @@ impl Leading<'_> {
         let mut view = LeaderView::of(&self.reconciler, &self.lanes, &self.pools);
         if let Some(leading) = &mut view.leading {
             let state = self.context.replica.read_stale().state;
-            leading.firewalls =
-                self.firewalls.update(&state, leading, &self.shown, |host| self.lanes.callback(host));
+            let mut bridges = self.firewalls.follow(&state);
+            bridges.append(&mut self.paths.follow(&state, &leading.lanes));
+            self.switchboard.update(bridges, &self.shown, |host| self.lanes.callback(host));
+            leading.firewalls = self.firewalls.update(&state, leading, &self.switchboard);
             leading.vms = self.vms.update(&state, leading, &self.context.clock);
         }
         self.log_lost_changes(&view);

@@ -20,7 +20,7 @@ use crate::{
     },
     view::{
         shape::is_mesh,
-        topology::{is_inactive, is_probe, root_of},
+        topology::{bad_path, is_inactive, is_probe, root_of},
         word,
     },
 };
@@ -54,6 +54,7 @@ const STYLE: &str = "\
     .unseen { stroke-opacity: 0.35; }
     .backup { stroke-width: 1.1; stroke-opacity: 0.5; stroke-dasharray: 5 5; }
     .drained { stroke: #ffc66b; }
+    .bad { stroke: #ff9440; stroke-width: 3; stroke-opacity: 1; stroke-dasharray: 2 3; }
     .down { stroke: #ff6b6b; stroke-opacity: 0.95; stroke-dasharray: 6 5; }
     .dead .dot { fill: #0d1430; stroke: #ff6b6b; stroke-width: 1.8; stroke-dasharray: 3 2.4; }
     .unreachable .dot { fill: #0d1430; stroke: #ffc66b; stroke-width: 1.8; stroke-dasharray: 3 2.4; }
@@ -229,7 +230,7 @@ impl<'a> Canvas<'a> {
                 v1::LinkState::Up => {}
             }
             let color = palette(from_pool.unwrap_or(0));
-            let title = format!(
+            let mut title = format!(
                 "{} to {}: {}{}",
                 escape(&link.from),
                 escape(&link.to),
@@ -242,6 +243,8 @@ impl<'a> Canvas<'a> {
                     ""
                 }
             );
+            title.extend(link.measurement.map(|it| format!("; {}", it.describe())));
+            class.extend(bad_path(link).map(|_| " bad"));
             if is_inactive(link) {
                 class.push_str(" backup");
             }

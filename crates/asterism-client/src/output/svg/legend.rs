@@ -8,7 +8,7 @@ use crate::{
     output::mesh::drawn_links,
     view::{
         shape::is_mesh,
-        topology::{is_inactive, is_probe},
+        topology::{bad_path, is_inactive, is_probe},
     },
 };
 
@@ -86,6 +86,7 @@ fn links(topology: &v1::Topology) -> Vec<(&'static str, &'static str)> {
         (has(v1::LinkState::Up, false), "link trunk", "link up"),
         (has(v1::LinkState::Up, true), "link trunk backup", idle),
         (has(v1::LinkState::Drained, false) || has(v1::LinkState::Drained, true), "link drained", "drained"),
+        (drawn_links(topology).any(|link| bad_path(link).is_some()), "link bad", "loses packets"),
         (has(v1::LinkState::Down, false) || has(v1::LinkState::Down, true), "link down", "link down"),
         (
             has(v1::LinkState::Unknown, false) || has(v1::LinkState::Unknown, true),

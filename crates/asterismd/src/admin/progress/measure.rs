@@ -182,7 +182,16 @@ impl Moment<'_> {
             return Some(why);
         }
         let pending = verify::pending(state, view, &touched.networks, &touched.hosts);
-        Some(match pending.split_first()? {
+        let Some(problems) = pending.split_first() else {
+            return verify::unproven_mtu(
+                state,
+                view.evidence,
+                &touched.networks,
+                &touched.tunnels,
+                &touched.hosts,
+            );
+        };
+        Some(match problems {
             (only, []) => only.text.clone(),
             (first, more) => format!("{}, and {} more: see `asterctl verify`", first.text, more.len()),
         })

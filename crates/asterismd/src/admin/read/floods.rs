@@ -15,7 +15,8 @@ use asterism_planner::{
 use crate::{leader::LeadingView, monitoring::live::Meters};
 
 /// What a switch that is short of time is mistaken for.
-const OF_TRANSPORT: [Kind; 5] = [Kind::LinkDown, Kind::CutOff, Kind::Dead, Kind::Flapping, Kind::SlowedBfd];
+const OF_TRANSPORT: [Kind; 6] =
+    [Kind::Saturated, Kind::LinkDown, Kind::CutOff, Kind::Dead, Kind::Flapping, Kind::SlowedBfd];
 /// A VM that receives this many frames for each that it sends does not answer them.
 const UNANSWERED: u64 = 4;
 

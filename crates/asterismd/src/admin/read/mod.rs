@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use asterism_api::{ApiError, convert, v1};
 use asterism_model::{Mode, NetworkState, NodeId, PrivateNetwork};
-use asterism_planner::{Finding, HealthTimeouts, Targets, Verdicts, judge};
+use asterism_planner::{Finding, HealthTimeouts, Targets, Tick, Verdicts, judge};
 use asterism_raft::View;
 
 pub use self::effect::may_lose;
@@ -164,7 +164,7 @@ impl Reader {
             topology.still_open = live::still_open(&view.state, shown.leading.as_ref(), network.id);
             topology.sharing = sharers.sharing(network, request.network.is_some());
             let meters = inventory.as_ref().filter(|_| request.network.is_some()).map(|it| &it.meters);
-            topology.links = links(&view.state, shown.leading.as_ref(), meters, network);
+            topology.links = links(&view.state, shown.leading.as_ref(), meters, network, self.clock.tick());
             if let (Some(leading), Some(verdicts)) = (&shown.leading, &verdicts) {
                 let owner = view.state.owner_id(network.id);
                 let findings = leading.findings.iter().filter(|found| found.network() == owner);
@@ -224,6 +224,7 @@ fn links(
     leading: Option<&LeadingView>,
     meters: Option<&live::Meters<'_>>,
     network: &PrivateNetwork,
+    now: Tick,
 ) -> Vec<v1::Link> {
     let convert = |link: live::Link<'_>| {
         let [at_from, at_to] = link.states();
@@ -241,6 +242,9 @@ fn links(
                 LinkKind::Probe => Some(false),
             },
             interval_ms: link.ends.into_iter().flatten().map(live::End::interval_ms).max().unwrap_or(0),
+            measurement: meters.and(leading).and_then(|it| {
+                live::paths::of_tunnel(state, &it.evidence.measured, network, [link.from, link.to], now)
+            }),
             traffic: meters.and_then(|meters| meters.tunnel(state.owner_id(network.id), link.from, link.to)),
         }
     };

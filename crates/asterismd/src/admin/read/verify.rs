@@ -87,6 +87,10 @@ impl Reader {
             networks: live::count(found.networks),
             hosts: live::count(found.hosts),
             links: live::count(found.links),
+            measured: found.oldest_measurement.map(|age| v1::MeasuredPaths {
+                paths: live::count(found.measured_paths),
+                oldest_seconds: age.as_secs(),
+            }),
             problems: listed(
                 state,
                 &names,

@@ -7,7 +7,7 @@ use asterism_model::{
     Gateway, Listing, Name, NetworkChange, NetworkSpec, NetworkState, Operation, Pool, PoolInventory,
     PrivateNetwork, Refusal,
 };
-use asterism_planner::gateway::{Admission, Source, check_move};
+use asterism_planner::gateway::{Admission, Source};
 use tokio::sync::MutexGuard;
 
 use super::Writer;
@@ -80,9 +80,6 @@ impl Writer {
     /// Returns warnings about new gateways.
     pub fn check_gateways(&self, operation: &Operation) -> Result<Vec<String>, ApiError> {
         let (state, shown) = (self.consensus.state(), self.view.borrow().clone());
-        if let (Operation::MoveCenter { network, host }, Some(leading)) = (operation, &shown.leading) {
-            check_move(&state, &leading.evidence, network, host)?;
-        }
         if !may_add_gateway(operation) {
             return Ok(Vec::new());
         }

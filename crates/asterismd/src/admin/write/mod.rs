@@ -3,6 +3,7 @@
 mod duplicate_hosts;
 mod firewall;
 mod gateway;
+mod moves;
 mod tunnel_secret;
 
 use std::sync::Arc;
@@ -80,6 +81,7 @@ impl Writer {
             *from = run_blocking(|| self.reader.deleted_with_vms(&state, network))?.map(Box::new);
         }
         self.resolve_gateway_of(&mut operation)?;
+        self.check_move(&operation)?;
         self.check_gateways(&operation)?;
         self.check_firewalls(&operation)?;
         self.require_free_key(&operation)?;

@@ -13,10 +13,10 @@ use tracing::{Instrument as _, Span};
 
 use super::{
     Lack,
-    connection::Connection,
     session::{Order, Report, Rules, Session, Table},
     view::{BridgeView, Meter},
 };
+use crate::leader::openflow::Connection;
 
 /// Requests for fresh counters that may wait. Further ones get those of the last dump.
 const QUESTIONS: usize = 16;

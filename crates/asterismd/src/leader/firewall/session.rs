@@ -21,7 +21,7 @@ use tokio::{
 };
 use tracing::debug;
 
-use super::connection::Connection;
+use crate::leader::openflow::Connection;
 
 /// Switches report no added or edited flows, so they are dumped this often.
 const CHECK: Duration = Duration::from_secs(5);

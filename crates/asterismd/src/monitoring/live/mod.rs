@@ -3,6 +3,7 @@
 mod gateway;
 mod links;
 pub mod losses;
+pub mod paths;
 mod traffic;
 
 use std::collections::BTreeSet;

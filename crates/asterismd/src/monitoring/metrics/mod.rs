@@ -10,6 +10,7 @@ mod hosts;
 mod http;
 mod machine;
 mod networks;
+mod paths;
 mod pools;
 mod raft;
 mod sheet;
@@ -60,6 +61,7 @@ impl Metrics {
         raft::agreement(&mut sheet, &self.compared.borrow());
         work::fill(&mut sheet, leading, &self.counters);
         hosts::fill(&mut sheet, &targets, leading, &self.counters);
+        paths::fill(&mut sheet, &view.state, leading, self.clock.tick());
         pools::fill(&mut sheet, &view.state, leading, &self.clock, &self.counters);
         networks::fill(&mut sheet, &view.state, leading);
         alarms::fill(&mut sheet, leading.map(|_| view.state.alarms()), self.clock.wall());

@@ -4,7 +4,7 @@ use asterism_api::{convert, v1};
 use asterism_model::{Host, LeftOut, NetworkState, PrivateNetwork, Uplinks, pool::Standing};
 use asterism_planner::{SessionEvidence, Targets, links::Fabric};
 
-use super::{Reader, finding, mesh, shared, statement, way_up};
+use super::{Reader, finding, mesh, paths, shared, statement, way_up};
 use crate::{admin::read::bfd, leader::LeadingView, monitoring::live};
 
 impl Reader {
@@ -31,6 +31,9 @@ impl Reader {
         if let Some(load) = bfd::load(&targets, host.id) {
             findings.push(statement("bfd", format!("BFD: {}", bfd::describe(&load))));
         }
+        findings.extend(
+            leading.and_then(|it| paths::of_host(state, &it.evidence.measured, host.id, self.clock.tick())),
+        );
         if host.uplinks == Uplinks::One {
             findings.push(statement(
                 "uplinks",

@@ -4,6 +4,7 @@ mod host;
 mod mesh;
 mod mtu;
 mod network;
+mod paths;
 mod shared;
 
 use asterism_api::{ApiError, FieldError, convert, v1};

@@ -1,7 +1,6 @@
 //! The sizes with which an operator probes a network's MTU. Pure.
 //!
-//! The controllers compute MTUs but can't test them: OVSDB sends no packets, and BFD can't be padded. A ping
-//! without fragmentation can.
+//! Test packets cover only the tunnels. A ping without fragmentation also covers the VMs.
 
 use std::net::IpAddr;
 

@@ -14,7 +14,7 @@ use asterism_planner::{
 use super::{
     Reader, finding, mesh,
     mtu::{ipsec_mtu_finding, mtu_finding},
-    shared, statement, way_up,
+    paths, shared, statement, way_up,
 };
 use crate::{admin::read::bfd, leader::LeadingView};
 
@@ -38,6 +38,7 @@ impl Reader {
         findings.extend(left_out_findings(state, network));
         findings.extend(encryption_finding(state, network));
         findings.push(bfd_finding(state, &explained));
+        findings.extend(paths::of_network(state, &evidence.measured, network, self.clock.tick()));
         findings.extend(mtu_finding(state, network));
         findings.extend(ipsec_mtu_finding(state, network));
         findings.extend(explained.findings.iter().map(|text| statement("planner", text.clone())));
@@ -247,6 +248,7 @@ fn why(cause: Cause) -> &'static str {
         Cause::Removed => "elected because the previous one was removed",
         Cause::Dead => "elected because the previous one was dead",
         Cause::CutOff => "elected because the previous one had lost its path to the root",
+        Cause::Sick => "elected because the previous one lost packets",
         Cause::Moved => "moved there by the operator",
     }
 }
@@ -260,6 +262,7 @@ fn why_next(cause: Cause) -> &'static str {
         Cause::Removed => "the holder left the network",
         Cause::Dead => "the holder is dead",
         Cause::CutOff => "the holder has lost its path to the root",
+        Cause::Sick => "the holder loses packets",
         Cause::Moved => "the operator asked for it",
     }
 }

@@ -9,9 +9,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, bail, ensure};
-use asterism_model::{
-    CertificateFingerprint, HostId, NetworkId, OvsdbEndpoint, chain, firewall_rows::datapath_owner,
-};
+use asterism_model::{CertificateFingerprint, HostId, OvsdbEndpoint, chain, firewall_rows::datapath_owner};
 use asterism_ovsdb::Callback;
 use asterism_pki::tls::fingerprint;
 use openssl::{
@@ -20,14 +18,14 @@ use openssl::{
 };
 use tokio::{
     net::{TcpListener, TcpStream},
-    sync::{Semaphore, mpsc, watch},
+    sync::{Semaphore, watch},
     task::JoinSet,
     time::{sleep, timeout},
 };
 use tokio_openssl::SslStream;
 use tracing::{debug, info};
 
-use super::connection::Connection;
+use super::{Bridges, Connection};
 
 /// OpenFlow's registered port.
 const DEFAULT_PORT: u16 = 6653;
@@ -45,7 +43,7 @@ const TLS_HANDSHAKE: u8 = 22;
 pub struct Callers {
     pub tls: Option<SslContext>,
     pub hosts: BTreeMap<HostId, (OvsdbEndpoint, Callback)>,
-    pub bridges: BTreeMap<(NetworkId, HostId), mpsc::Sender<Connection>>,
+    pub bridges: Bridges,
     /// Why the last call that seemed to be a host's has failed.
     pub failures: BTreeMap<HostId, String>,
 }
@@ -64,7 +62,7 @@ impl Listener {
             .map_or_else(|| listen(DEFAULT_PORT).or_else(|_| listen(0)), listen)
             .map_err(|error| format!("the leader can't listen: {}", chain(&error)))?;
         let (address, mut task) = (socket.local_addr().map_err(|error| error.to_string())?, JoinSet::new());
-        info!(%address, "listening for bridges with a firewall");
+        info!(%address, "listening for bridges");
         task.spawn(accept(socket, callers));
         Ok(Self { port: address.port(), _task: task })
     }

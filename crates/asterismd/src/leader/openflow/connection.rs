@@ -79,6 +79,13 @@ impl Connection {
         self.ask(requests, Request::Barrier).await.map(drop)
     }
 
+    /// The same without waiting. The next answer brings out their refusals.
+    pub async fn post(&mut self, requests: Vec<Request<'_>>) -> Result<()> {
+        let mut bytes = take(&mut self.reader.echo);
+        requests.iter().for_each(|request| request.encode(0, &mut bytes));
+        Ok(timeout(DEADLINE, self.writer.write_all(&bytes)).await.ok().context(SILENT)??)
+    }
+
     /// Opens a bundle and fills it. The barrier brings out each refusal: a commit would skip those flows.
     pub async fn prepare(&mut self, mut changes: Vec<Request<'_>>) -> Result<()> {
         changes.insert(0, Request::OpenBundle);
@@ -103,10 +110,7 @@ impl Connection {
 
     /// Answers an echo request. Returns whether the switch has reported the removal of a flow.
     pub async fn attend(&mut self) -> Result<bool> {
-        timeout(DEADLINE, self.writer.write_all(&take(&mut self.reader.echo)))
-            .await
-            .ok()
-            .context(SILENT)??;
+        self.post(Vec::new()).await?;
         Ok(take(&mut self.reader.has_lost_flow))
     }
 

@@ -15,8 +15,8 @@ pub fn assert_kept(report: &Report) {
 #[test]
 fn these_seeds_keep_every_promise_and_every_fault_happens() {
     let mut tally = Tally::default();
-    // The last four have rare faults that the others lack.
-    for seed in (1..=28).chain([32, 47, 48, 62]) {
+    // The last ones have rare faults that the others lack.
+    for seed in (1..=28).chain([32, 47, 48, 62]).chain((1017..1250).step_by(20)) {
         let report = run(seed, &Options::default());
         assert_kept(&report);
         tally.merge(&report.tally);
@@ -30,6 +30,7 @@ fn these_seeds_keep_every_promise_and_every_fault_happens() {
         "elections",
         "calls of pools",
         "VMs migrated",
+        "probes of full size around a sick host",
         "announcements of bonds",
         "unicast probes between the faults",
         "unicast probes after the faults",

@@ -161,7 +161,11 @@ impl World {
         });
         for (_, machine) in others {
             let left = machine.db.rows.bridges.values().filter(|bridge| bridge.network.is_some()).count();
-            if left > 0 || !machine.db.rows.vlan_ports.is_empty() || machine.db.rows.probe_bridge.is_some() {
+            if left > 0
+                || machine.db.rows.path_bridge.is_some()
+                || !machine.db.rows.vlan_ports.is_empty()
+                || machine.db.rows.probe_bridge.is_some()
+            {
                 return Err(format!("{} was removed but still has {left} Asterism bridges", machine.label));
             }
         }

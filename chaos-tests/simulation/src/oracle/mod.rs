@@ -15,6 +15,7 @@ pub mod isolation;
 pub mod loops;
 pub mod orders;
 pub mod rows;
+pub mod sickness;
 pub mod sites;
 pub mod unicast;
 

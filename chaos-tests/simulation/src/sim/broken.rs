@@ -85,6 +85,8 @@ breakages! {
     BeaconsSilent "beacons-silent",
     /// A fault between sites also cuts one host off from its own pool.
     SitesLeak "sites-leak",
+    /// Test packets pass ports that drop the frames of VMs.
+    DefectsUnseen "defects-unseen",
     /// A new link gets the tag of a deleted network.
     TagsReused "tags-reused",
     /// A link that replaces another one has no VLAN columns.

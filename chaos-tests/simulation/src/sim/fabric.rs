@@ -25,12 +25,9 @@ impl World {
         for (number, machine) in self.machines.iter().enumerate() {
             self.fabric.survey(number, &machine.db.rows.bridges, keys);
         }
-        self.fabric.connect(&self.addresses, |one, other| {
-            let carries = |machine: &Machine| machine.switches() && machine.cut.is_empty();
-            let is_cut =
-                self.cut_links.get(&(one.min(other), one.max(other))).is_some_and(|cuts| !cuts.is_empty());
-            carries(&self.machines[one]) && carries(&self.machines[other]) && !is_cut
-        });
+        let mut fabric = std::mem::take(&mut self.fabric);
+        fabric.connect(&self.addresses, |one, other| self.is_joined(one, other));
+        self.fabric = fabric;
         self.survey_links();
         self.expect_turns();
         self.expect_probe_turns();
@@ -38,6 +35,14 @@ impl World {
         self.judge_fabric();
         self.judge_vlans();
         self.judge("loops", self.no_bridge_has_link_and_tunnels());
+    }
+
+    /// Whether the transport carries packets between two machines.
+    pub(super) fn is_joined(&self, one: usize, other: usize) -> bool {
+        let carries = |machine: &Machine| machine.switches() && machine.cut.is_empty();
+        let is_cut =
+            self.cut_links.get(&(one.min(other), one.max(other))).is_some_and(|cuts| !cuts.is_empty());
+        carries(&self.machines[one]) && carries(&self.machines[other]) && !is_cut
     }
 
     /// Operators give a host its new address when they tell the controllers. The old one stays until another

@@ -2,7 +2,7 @@
 
 use std::{fmt, str::FromStr, time::Duration};
 
-use super::{Rng, Time};
+use super::{Rng, Time, paths};
 use crate::oracle::sites::FAULTS_FROM;
 
 /// One fault of a plan.
@@ -150,6 +150,10 @@ kinds! {
     VlanRetag "vlan-retag" 1,
     /// A gateway's VLAN is deleted. A new one gets its bridge's name, and perhaps its tag.
     VlanReuse "vlan-reuse" 1,
+    /// A host's switch port loses 2, 5 or 20 % of all packets. BFD stays up.
+    PortLoss "port-loss" 2,
+    /// A host's switch port drops large packets.
+    PortMtu "port-mtu" 1,
 }
 
 impl FaultKind {
@@ -161,6 +165,11 @@ impl FaultKind {
     /// Whether it changes what a gateway's bridge means.
     pub fn is_of_vlans(self) -> bool {
         matches!(self, Self::VlanRetag | Self::VlanReuse)
+    }
+
+    /// Whether only test packets show it.
+    pub fn is_of_paths(self) -> bool {
+        matches!(self, Self::PortLoss | Self::PortMtu)
     }
 
     /// Whether it concerns only the links between sites.
@@ -189,14 +198,21 @@ impl FromStr for FaultKind {
 
 /// Plans faults of these kinds for the first phase, which ends at `until`.
 pub fn plan(seed: u64, kinds: &[FaultKind], until: Time) -> Vec<Fault> {
+    let (of_paths, kinds): (Vec<FaultKind>, Vec<FaultKind>) =
+        kinds.iter().partition(|kind| kind.is_of_paths());
     let (of_vlans, others): (Vec<FaultKind>, Vec<FaultKind>) =
         kinds.iter().partition(|kind| kind.is_of_vlans());
     let mut faults = draw(seed, "faults", &others, until);
     // Half of the runs with gateways get these on top, since few of them find a target.
     if others.is_empty() || seed.is_multiple_of(4) && !faults.iter().all(|fault| fault.kind.is_of_site()) {
         faults.extend(draw(seed, "vlans", &of_vlans, until));
-        faults.sort_by_key(|fault| fault.at);
     }
+    if kinds.is_empty() || paths::has_sick_ports(seed) {
+        let mut drawn = draw(seed, "paths", &of_paths, until).into_iter();
+        faults.extend(drawn.next().map(|fault| Fault { lasts: paths::LASTING, ..fault }));
+        faults.extend(drawn.next().filter(|fault| fault.other % 2 == 0));
+    }
+    faults.sort_by_key(|fault| fault.at);
     faults
 }
 

@@ -8,7 +8,7 @@ use super::{
     session::Order,
     world::{SimEvent, World},
 };
-use crate::oracle::{convergence::Extent, foreign, rows};
+use crate::oracle::{convergence::Extent, foreign, rows, sickness};
 
 /// Time limit for convergence. The reconciler's back-off of up to 30 s and its timeout of 15 s can add up.
 const HEALS_WITHIN: Duration = Duration::from_secs(120);
@@ -47,6 +47,10 @@ impl World {
         self.unplug_unwanted();
         self.delete_unserved_guests();
         let differs = self.what_differs(self.healing.as_ref().and_then(|healing| healing.sound));
+        if let Some(&lasting) = self.on.first() {
+            self.watch_sickness(lasting, differs.is_ok());
+            return self.later(EXAMINED_EACH, SimEvent::Examines);
+        }
         let extent = self.extent();
         let writes = self.machines.iter().map(|machine| machine.db.writes).sum();
         let (now, entries) = (self.now, self.consensus.entries.len());
@@ -78,6 +82,20 @@ impl World {
             }
         }
         self.later(EXAMINED_EACH, SimEvent::Examines);
+    }
+
+    /// Judges the last fault a minute after the cluster has got over the others, and repairs it.
+    fn watch_sickness(&mut self, fault: usize, has_converged: bool) {
+        let Some(healing) = &mut self.healing else { return };
+        if has_converged || self.now.since(healing.since) > HEALS_WITHIN {
+            healing.done_at.get_or_insert(self.now);
+        }
+        if healing.done_at.take_if(|at| self.now.since(*at) >= sickness::FOUND_WITHIN).is_some() {
+            healing.since = self.now;
+            let verdict = self.sickness_is_handled();
+            self.judge("sickness", verdict);
+            self.end_fault(fault);
+        }
     }
 
     /// A claim or a transaction has changed a machine's rows.

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use super::{
-    FaultKind,
+    FaultKind, paths,
     world::{FIRST_PHASE, SimEvent, World},
 };
 
@@ -128,6 +128,8 @@ impl World {
             FaultKind::PoolUnplug => return side.is_some_and(|side| self.unplug_network(number, side)),
             FaultKind::PoolReset => return side.is_some_and(|side| self.reset_bridges(number, side)),
             FaultKind::VlanRetag | FaultKind::VlanReuse => return self.change_vlan(fault),
+            // `defects_of` reads the active faults.
+            FaultKind::PortLoss | FaultKind::PortMtu => {}
             FaultKind::Twice => drop(self.twice.insert(number)),
             FaultKind::PoolHang => return side.is_some_and(|side| self.sides[side].hung.insert(number)),
             FaultKind::PoolRefuse => {
@@ -234,12 +236,14 @@ impl World {
         }
     }
 
-    /// Repairs all faults. Operators finish their current requests.
+    /// Repairs all faults but a lasting one. Operators finish their current requests.
     pub fn repair_all(&mut self) {
         let on: BTreeSet<usize> = std::mem::take(&mut self.on);
         for number in on {
             self.on.insert(number);
-            self.end_fault(number);
+            if self.plan[number].lasts != paths::LASTING {
+                self.end_fault(number);
+            }
         }
         for operator in &mut self.operators {
             operator.is_stopped = true;

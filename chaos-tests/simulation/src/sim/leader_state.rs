@@ -189,6 +189,7 @@ impl World {
                 Action::ConnectPool { pool } => self.open_pool_session(replica, generation, pool),
                 Action::DisconnectPool { pool } => self.close_pool_session(replica, pool),
                 Action::CallPool { pool, ticket, call } => self.call_pool(replica, pool, ticket, call),
+                Action::TestPaths(round) => self.test_paths(replica, generation, &round),
                 Action::Propose(operation) => {
                     let incarnation = self.replicas[replica].incarnation;
                     let command = self.command_of(replica, operation.clone());

@@ -19,6 +19,7 @@ pub mod machine;
 mod maintenance;
 pub mod operator;
 mod options;
+mod paths;
 mod pool_calls;
 mod pools;
 mod queue;

@@ -16,7 +16,7 @@ pub struct Options {
     /// Positions in the plan to keep; `None` for all.
     pub only: Option<Vec<usize>>,
     pub broken: Option<Breakage>,
-    /// Leaves out firewalls, shared tunnels and their faults. No other random choice depends on them then.
+    /// Leaves out firewalls, test packets, shared tunnels and their faults, with their random choices.
     pub has_own_tunnels_only: bool,
     /// Whether the trace's lines are kept.
     pub is_traced: bool,
@@ -24,8 +24,13 @@ pub struct Options {
 
 impl Options {
     pub fn kinds(&self) -> Vec<FaultKind> {
+        if self.broken == Some(Breakage::DefectsUnseen) {
+            return vec![FaultKind::PortLoss, FaultKind::PortMtu];
+        }
         let kinds = self.faults.as_deref().unwrap_or(FaultKind::ALL).iter().copied();
-        kinds.filter(|kind| !(self.has_own_tunnels_only && kind.is_of_sharing())).collect()
+        kinds
+            .filter(|kind| !(self.has_own_tunnels_only && (kind.is_of_sharing() || kind.is_of_paths())))
+            .collect()
     }
 }
 

@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use asterism_model::{Fence, HostDiff, HostId, Outcome, OvsdbEndpoint, RowUuid, Stamp};
-use asterism_planner::{Event, reconciler::ClaimOutcome};
+use asterism_planner::{Event, paths::PathNews, reconciler::ClaimOutcome};
 
 use super::{
     Breakage, Time,
@@ -426,7 +426,11 @@ impl World {
             return;
         }
         let mut picture = self.picture(machine);
-        picture.callback = Some(super::firewalls::callback(replica));
+        picture.callback =
+            (self.has_firewalls || self.measures_paths()).then(|| super::firewalls::callback(replica));
+        if self.calls(machine, replica) {
+            self.inform(id, replica, generation, Event::Paths(PathNews::Called(host)));
+        }
         self.inform(id, replica, generation, Event::Picture { host, picture: Arc::new(picture) });
     }
 }

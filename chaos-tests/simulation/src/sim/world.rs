@@ -60,6 +60,7 @@ pub struct World {
     pub ageing: Duration,
     /// Whether nearly each bridge gets a VM. Bridges without one can be deleted at any moment.
     pub has_many_vms: bool,
+    pub has_firewalls: bool,
     pub last_mac: Mac,
     /// The machine that owns each transport address.
     pub addresses: BTreeMap<IpAddr, usize>,
@@ -168,6 +169,7 @@ impl World {
             segments: BTreeMap::new(),
             ageing,
             has_many_vms,
+            has_firewalls: super::firewalls::stream(seed, 0, options).is_some(),
             last_mac: 0,
             addresses: BTreeMap::new(),
             sides: Vec::new(),

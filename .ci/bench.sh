@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-sections=(planner vms cost waits failures moves xcp-ng scale networks kernel pools mesh gateway web firewall
+sections=(planner vms cost waits failures moves xcp-ng scale networks kernel pools mesh gateway web firewall paths
     sites-controllers sites-pools shared-{100,250,traffic,addresses,storms,conversions,kernel})
 out=target/bench
 
@@ -48,6 +48,7 @@ measure() {
         shared-conversions) measure_sharing conversions 3 ;;
         shared-addresses | shared-storms) measure_sharing "${1#shared-}" 1 ;;
         firewall) .ci/setup.sh ovn-central ovn-host iperf3 >&2 && measure_firewalls ;;
+        paths) .ci/setup.sh mmdebstrap genext2fs iperf3 >&2 && measure_paths ;;
         pools) measure_pools ;;
         mesh) compare_shapes ;;
         gateway) time_gateway_failures ;;
@@ -109,6 +110,19 @@ measure_firewalls() {
     for system in ovn asterism; do
         PATH=$ASTERISM_BIN_DIR:$PATH chaos-tests/lab/firewall.sh $system "${ROUNDS:-5}" || return
     done
+}
+
+measure_paths() {
+    find_programs && chaos-tests/lab/sick-center.sh || return
+    local part status=0
+    for part in own shared root kernel "idle ${ROUNDS:-3}" "calm ${ROUNDS:-30}"; do
+        # shellcheck disable=SC2086
+        case $part in
+            kernel) chaos-tests/kernel/run.sh sick ;;
+            *) PATH=$ASTERISM_BIN_DIR:$PATH chaos-tests/lab/sick-center.sh $part ;;
+        esac || status=1
+    done
+    return $status
 }
 
 measure_sharing() {

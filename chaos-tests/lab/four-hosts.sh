@@ -2,6 +2,8 @@
 # For benchmarks: four laboratory hosts under Asterism or under Debian's OVN. They end with the script.
 
 hosts=(1 2 3 4)
+# A script for Asterism may divide the hosts into two pools.
+pools=1
 
 # start_system ovn|OTHER: sets `work` to a temporary directory.
 start_system() {
@@ -20,9 +22,10 @@ vsctl() {
 }
 
 start_laboratory() {
-    local controllers=3 ready=(ctl -- host show p1/h4)
+    local size=$((${#hosts[@]} / pools))
+    local controllers=3 ready=(ctl -- host show "p$pools/h$size")
     [ "$1" != ovn ] || controllers=0 ready=(exec p1/h4 -- ovs-vsctl show)
-    lab up --pools 1 --hosts ${#hosts[@]} --controllers $controllers >"$work/lab.log" 2>&1 &
+    lab up --pools $pools --hosts $size --controllers $controllers >"$work/lab.log" 2>&1 &
     for _ in {1..60}; do
         ! lab "${ready[@]}" >/dev/null 2>&1 || return 0
         sleep 1

@@ -29,6 +29,9 @@ main() {
     within 300 office_reaches 3
     report "all pairs are connected in each network, and the VLAN reaches the other pool"
 
+    within 300 all_paths_are_measured
+    report "test packets pass each path"
+
     enforce_firewalls
     check_firewalls a
     check_firewalls b
@@ -73,6 +76,11 @@ check_firewalls() {
     done
     within 300 office_reaches 3
     assert_refused office_reaches "$number"
+}
+
+# Each pair of hosts has one path for VXLAN, and one for Geneve.
+all_paths_are_measured() {
+    [[ $(asterctl verify 2>&1) = *" 6 paths measured"* ]]
 }
 
 assert_refused() {

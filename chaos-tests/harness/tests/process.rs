@@ -102,6 +102,32 @@ fn a_flapping_link_is_told_and_both_a_false_and_a_missing_alarm_are_found() {
     });
 }
 
+#[test]
+fn a_sick_port_keeps_one_alarm_and_fails_verify_through_a_change_of_leaders() {
+    end_to_end!(|| {
+        let plan = [(0, 0, 62_000, "sick-port"), (1, 40_000, 1_000, "kill-all")].map(
+            |(place, at_ms, lasts_ms, fault)| Planned {
+                place,
+                at_ms,
+                lasts_ms,
+                fault: fault.into(),
+                seed: 1,
+            },
+        );
+        let faults = Some(plan.iter().map(|planned| planned.fault.clone()).collect());
+        let options =
+            Options { seed: 1, duration_s: 63, faults, pools: 1, xapi_pools: 0, ..Options::default() };
+        let report = run_and_check("sickness", &options, Some(plan.into()))?;
+        let mut alarms = report.timeline.unwrap().alarms;
+        alarms.retain(|it| it.kind.starts_with("sick") && it.at_ms < report.faults[0].until_ms);
+        assert!(
+            !alarms.is_empty() && alarms.iter().all(|it| it.id == alarms[0].id && !it.has_ended),
+            "{alarms:#?}"
+        );
+        Ok(())
+    });
+}
+
 fn has_disks(test: &str) -> bool {
     Disk::available().inspect_err(|why| cannot_run(test, why)).is_ok()
 }

@@ -68,6 +68,27 @@ pub enum Loss {
     Between { node: String, underlay: Underlay, to: Ipv4Addr },
     /// A random percentage of the frames from this node.
     Some { node: String, underlay: Underlay, percent: u8 },
+    /// Frames from and to this node.
+    Port { node: String, underlay: Underlay, defect: Defect },
+}
+
+/// What is wrong with a switch port that still works.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Defect {
+    Loses {
+        percent: u8,
+    },
+    /// It drops longer IP packets.
+    Mtu(u16),
+}
+
+impl fmt::Display for Defect {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Loses { percent } => write!(f, "loses {percent} %"),
+            Self::Mtu(bytes) => write!(f, "drops packets above {bytes} bytes"),
+        }
+    }
 }
 
 impl Loss {
@@ -77,6 +98,15 @@ impl Loss {
             Self::To { node, underlay } => format!("oifname \"{}\" drop", port(node, *underlay)),
             Self::Between { node, underlay, to } => {
                 format!("iifname \"{}\" ip daddr {to} drop", port(node, *underlay))
+            }
+            Self::Port { node, underlay, defect } => {
+                let selected = match defect {
+                    Defect::Loses { percent } => format!("numgen random mod 100 < {percent}"),
+                    Defect::Mtu(bytes) => format!("ip length > {bytes}"),
+                };
+                ["iifname", "oifname"]
+                    .map(|way| format!("{way} \"{}\" {selected} drop", port(node, *underlay)))
+                    .join("; ")
             }
             Self::Some { node, underlay, percent } => {
                 format!("iifname \"{}\" numgen random mod 100 < {percent} drop", port(node, *underlay))
@@ -89,7 +119,8 @@ impl Loss {
             Self::From { node, .. }
             | Self::To { node, .. }
             | Self::Between { node, .. }
-            | Self::Some { node, .. } => node == of,
+            | Self::Some { node, .. }
+            | Self::Port { node, .. } => node == of,
         }
     }
 }

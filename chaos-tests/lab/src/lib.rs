@@ -56,7 +56,7 @@ pub use cluster::TRANSPORT;
 pub use controller::{Controller, ControllerState, HostSessions};
 pub use daemon::Daemon;
 pub use error::{LabError, Result};
-pub use fabric::{Fabric, Loss, Underlay};
+pub use fabric::{Defect, Fabric, Loss, Underlay};
 pub use host::{
     BridgeRef, Daemons, Host, HostState, MuteHost, OvsdbListen, SITE_BRIDGE, SITE_NIC, TRANSPORT_BRIDGE,
     Vsctl,

@@ -12,6 +12,7 @@ mod hosts;
 mod pools;
 mod report;
 mod setup;
+mod sickness;
 mod sites;
 mod testbed;
 pub(crate) mod upgrade;
@@ -44,6 +45,7 @@ const STEPS: &[Group] = &[
         ("restart the former star-center", &centers::revive),
     ],
     &[("kill the root", &centers::kill_root), ("restart the former root", &centers::revive)],
+    &[("make a star-center drop large packets", &sickness::sicken_star_center)],
     &[("add a host", &hosts::add)],
     &[("reboot a host with an empty OVSDB", &hosts::reboot)],
     &[("move a VM to another pool", &vms::move_to_another_pool)],

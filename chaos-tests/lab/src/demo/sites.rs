@@ -1,7 +1,7 @@
 //! The demo step in which a site is cut off and returns. Nothing may happen inside the pools.
 
 use anyhow::Result;
-use asterism_lab::{LinkQuality, Links, probe::OUTAGE, wait};
+use asterism_lab::{LinkQuality, Links, probe::OUTAGE};
 
 use super::{
     report::StepResult,
@@ -19,11 +19,7 @@ pub(super) fn cut_off(testbed: &mut Testbed) -> Result<StepResult> {
     lab.set_links(Links::ALL, LINK)?;
     let (reactions, before) = (lab.reactions_in_pools()?, testbed.before()?);
     lab.cut_links(Links::ALL)?;
-    let alarm = format!("pool {pool} is unreachable");
-    let line = wait::until(format!("`doctor` says that {alarm}"), TIMEOUT, || {
-        let text = lab.asterctl(&["doctor"])?.stdout;
-        text.lines().find(|line| line.contains(&alarm)).map(str::to_owned).ok_or(text)
-    })?;
+    let line = testbed.wait_for_doctor(&format!("pool {pool} is unreachable"))?;
     announce(&format!("   asterctl doctor: {line}"));
     let returned = testbed.before()?;
     lab.restore_links(Links::ALL)?;

@@ -7,6 +7,7 @@ use asterism_lab::{
     AllRows, BridgeRef, HostName, Lab, LabBuilder, VmSpec,
     probe::{Flow, Mark, Probe, ProbePlan, ProbeReport},
     rows::{Journal, RowDiff},
+    wait,
 };
 
 use super::{Step, report::StepResult};
@@ -100,6 +101,14 @@ impl Testbed {
     /// of the loss-free period.
     pub(super) fn wait_until_calm(&self, before: &Baseline) -> Result<Duration> {
         Ok(self.probe.wait_until_calm(before.mark, CALM, TIMEOUT, self.lab.live_pairs())?)
+    }
+
+    /// Waits until `doctor` prints this text, and returns its line.
+    pub(super) fn wait_for_doctor(&self, wanted: &str) -> Result<String> {
+        Ok(wait::until(format!("`doctor` says that {wanted}"), TIMEOUT, || {
+            let text = self.lab.asterctl(&["doctor"])?.stdout;
+            text.lines().find(|line| line.contains(wanted)).map(str::to_owned).ok_or(text)
+        })?)
     }
 
     /// Probe results since `before`, for VMs on running hosts.

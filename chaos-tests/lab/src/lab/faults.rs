@@ -6,7 +6,7 @@ use super::Lab;
 use crate::{
     address::{self, HostName},
     error::Result,
-    fabric::{Loss, Underlay},
+    fabric::{Defect, Loss, Underlay},
     host::Daemons,
 };
 
@@ -108,6 +108,14 @@ impl Lab {
         let node = self.node(&name.flat())?;
         self.fabric.end_losses(|loss| loss.touches(&node))?;
         self.fabric.put_back(&node, underlay)
+    }
+
+    /// Gives a host's transport port a defect, until [`Lab::restore`].
+    ///
+    /// # Errors
+    /// When nftables fails.
+    pub fn sicken(&mut self, host: HostName, defect: Defect) -> Result<()> {
+        self.lose(Loss::Port { node: host.flat(), underlay: Underlay::Transport, defect })
     }
 
     /// Drops all transport packets between two hosts, in both directions.

@@ -89,7 +89,7 @@ impl Lab {
     /// When one of them does not answer.
     pub fn rows(&self) -> Result<AllRows> {
         let rows = self.running_hosts().map(|host| {
-            let (name, rows) = (host.name(), host.rows()?);
+            let (name, rows) = (host.name(), host.rows()?.without_leader_address());
             Ok((name, if self.is_behind_xapi(name.pool) { rows.without_listener() } else { rows }))
         });
         rows.collect()

@@ -33,6 +33,16 @@ pub(super) struct EngineFlow {
     pub(super) socket: usize,
     pub(super) to: SocketAddr,
     pub(super) interval: Duration,
+    pub(super) size: u16,
+}
+
+impl EngineFlow {
+    fn pad(&self, packet: [u8; LENGTH]) -> Vec<u8> {
+        const IP_AND_UDP: u16 = 28;
+        let mut padded = packet.to_vec();
+        padded.resize(LENGTH.max(self.size.saturating_sub(IP_AND_UDP).into()), 0);
+        padded
+    }
 }
 
 pub(super) struct Engine {
@@ -84,7 +94,7 @@ impl Engine {
             let flow = &self.flows[index];
             let log = &mut logs[index];
             let sequence = log.sent(if log.is_control { due } else { now });
-            let packet = encode(Kind::Probe, index, sequence);
+            let packet = flow.pad(encode(Kind::Probe, index, sequence));
             drop(self.sockets[flow.socket].send_to(&packet, flow.to));
             // Count missed intervals as skipped instead of sending a burst.
             let missed = (now - due).as_nanos() / flow.interval.as_nanos().max(1);
@@ -100,7 +110,8 @@ impl Engine {
     }
 
     fn receive(&self, ready: &[usize]) {
-        let mut buffer = [0; 64];
+        // The socket discards the padding.
+        let mut buffer = [0; LENGTH];
         let mut answers = Vec::new();
         for socket in ready.iter().map(|position| &self.sockets[*position]) {
             for _ in 0..BURST {
@@ -111,7 +122,9 @@ impl Engine {
                 };
                 match decode(&buffer[..length]) {
                     Some((Kind::Probe, flow, sequence)) => {
-                        drop(socket.send_to(&encode(Kind::Answer, flow, sequence), from));
+                        let answer =
+                            self.flows.get(flow).map(|it| it.pad(encode(Kind::Answer, flow, sequence)));
+                        drop(answer.map(|answer| socket.send_to(&answer, from)));
                     }
                     Some((Kind::Answer, flow, sequence)) => {
                         answers.push((flow, sequence, self.start.elapsed()));

@@ -87,6 +87,8 @@ pub struct ProbePlan {
     flows: Vec<Flow>,
     is_batched: bool,
     has_control: bool,
+    /// That of the IP packets; 0 for the shortest.
+    size: u16,
 }
 
 impl ProbePlan {
@@ -100,6 +102,12 @@ impl ProbePlan {
     #[must_use]
     pub fn batched(self) -> Self {
         Self { is_batched: true, ..self }
+    }
+
+    /// Pads probes and answers to IP packets of this size.
+    #[must_use]
+    pub fn sized(self, size: u16) -> Self {
+        Self { size, ..self }
     }
 
     /// Also probes the control pair.
@@ -207,7 +215,7 @@ impl Probe {
             let to = position(&flow.to);
             let port = sockets[to].local_addr().expect("the socket is bound").port();
             let to = (endpoints[to].address, port).into();
-            EngineFlow { socket: position(&flow.from), to, interval: flow.interval }
+            EngineFlow { socket: position(&flow.from), to, interval: flow.interval, size: plan.size }
         };
         let flows = logs.iter().map(route).collect();
         let logs = Arc::new(Mutex::new(logs));

@@ -13,7 +13,7 @@ use std::{
 
 use serde_json::{Map, Value};
 
-use super::{FENCE_KEY, TABLES_OF_SWITCH, WRITTEN_BY_SWITCH, is_of_claim};
+use super::{FENCE_KEY, PATHS, TABLES_OF_SWITCH, WRITTEN_BY_SWITCH, is_of_claim};
 use crate::{
     answers::Fence,
     error::{LabError, Result},
@@ -44,7 +44,7 @@ impl JournalEntry {
         })
     }
 
-    /// A leader's claim and nothing else.
+    /// Only what each new leader writes: its claim, or its address for the bridge for test packets.
     pub fn is_fence_only(&self) -> bool {
         self.fence_only
     }
@@ -126,9 +126,19 @@ fn entry(record: &Map<String, Value>, others: &mut Vec<Value>) -> JournalEntry {
     }
     let comment = record.get("_comment").and_then(Value::as_str).map(str::to_owned);
     fence_only &= !written.is_empty();
+    fence_only |= names_leader_only(record, &written);
     let drained_at = bfd_changed_at(record, |pair| pair[0] == "cpath_down");
     let slowed_at = bfd_changed_at(record, |pair| pair[0] == "mult" && pair[1] != "3");
     JournalEntry { comment, written, fence: fence(record), drained_at, slowed_at, fence_only }
+}
+
+/// Whether the record replaces the controller of the bridge for test packets, and no other row.
+fn names_leader_only(record: &Map<String, Value>, written: &BTreeSet<String>) -> bool {
+    const BESIDE: [&str; 3] = ["Bridge.controller", "Open_vSwitch.external_ids", "Open_vSwitch.next_cfg"];
+    let rows = |table| record.get(table).and_then(Value::as_object).into_iter().flat_map(Map::values);
+    rows("Bridge").count() == 1
+        && rows("Controller").any(|row| row["external_ids"][1][0][1] == PATHS)
+        && written.iter().all(|place| place.starts_with("Controller.") || BESIDE.contains(&place.as_str()))
 }
 
 /// The time of the record, if it writes such a key and value to the `bfd` column of an existing tunnel.

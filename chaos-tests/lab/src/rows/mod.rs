@@ -37,6 +37,9 @@ const FORGETTING_KEYS: &[&str] = &["qinq-ethtype", "priority-tags"];
 /// Key of `external_ids` that makes a row the controllers'; its value is the network's id.
 const NETWORK_KEY: &str = "asterism-network";
 
+/// That value on the bridge for test packets.
+const PATHS: &str = "paths";
+
 /// Columns that `ovs-vswitchd` writes though the schema keeps them on disk: configuration acknowledged, bond
 /// state, versions and types that it reports, port numbers that it picked.
 const WRITTEN_BY_SWITCH: &[&str] = &[
@@ -113,6 +116,18 @@ impl RowSnapshot {
         for root in self.tables.get_mut("Open_vSwitch").into_iter().flat_map(BTreeMap::values_mut) {
             root.retain(|column, _| column != "manager_options" && column != "ssl");
         }
+        self
+    }
+
+    /// Without the address that the bridge for test packets calls, which each new leader writes.
+    pub(crate) fn without_leader_address(mut self) -> Self {
+        let is_of_paths = |row: &Row| pair(row, "external_ids", NETWORK_KEY) == Some(PATHS);
+        self.tables
+            .get_mut("Controller")
+            .into_iter()
+            .for_each(|rows| rows.retain(|_, row| !is_of_paths(row)));
+        let bridges = self.tables.get_mut("Bridge").into_iter().flat_map(BTreeMap::values_mut);
+        bridges.filter(|row| is_of_paths(row)).for_each(|row| drop(row.remove("controller")));
         self
     }
 

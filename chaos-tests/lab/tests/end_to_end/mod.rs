@@ -37,6 +37,7 @@ mod recovery;
 mod router;
 mod sentinels;
 mod shared;
+mod sickness;
 mod silent;
 mod sites;
 mod stage;

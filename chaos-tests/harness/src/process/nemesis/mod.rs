@@ -12,6 +12,7 @@ mod pool;
 mod requests;
 mod reset;
 mod revert;
+mod sickness;
 mod sites;
 mod vlan;
 
@@ -92,6 +93,7 @@ pub const ALL: &[&Nemesis] = &[
     &host::HANG,
     &host::PATH,
     &host::FLAP,
+    &sickness::SICK,
     &vlan::LINK,
     &vlan::BLOCK,
     &vlan::OUTAGE,

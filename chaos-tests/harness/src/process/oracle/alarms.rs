@@ -123,6 +123,7 @@ impl Timeline {
                 had(&|it| is_own(it) || it == SiteManagement) || had(&fails_bfd) && had(&|it| it == NoLeader)
             }
             "dead" | "flapping" | "cut_off" | "link_down" | "no_center" | "pools_apart" => had(&fails_bfd),
+            "sick_host" | "sick_path" | "lossy_link" => had(&fails_bfd),
             "interface_error" | "blocked" => had(&is_own),
             "pool_unreachable" | "leader_cut_off" | "firewall_outdated" | "still_open" => had(&is_unmanaged),
             "gateway" => had(&|it| it == VlanGone || !it.unfit_hosts().is_empty()),
@@ -136,5 +137,5 @@ impl Timeline {
 }
 
 fn fails_bfd(effect: Effect) -> bool {
-    matches!(effect, Effect::HostDown(_) | Effect::PathCut(..) | Effect::SiteTransport)
+    matches!(effect, Effect::HostDown(_) | Effect::Sick(_) | Effect::PathCut(..) | Effect::SiteTransport)
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use asterism_lab::{HostName, Lab, OFFICE, Result, Tool, wait};
+use asterism_lab::{Cidr, HostName, Lab, OFFICE, Result, Tool, wait};
 
 use super::{
     super::stage::{self, CALM, PATIENCE, end_to_end, wait_for_output},
@@ -97,5 +97,22 @@ fn a_gateway_and_its_probes_follow_their_vlan_to_other_bridges() {
             wait_for_output(&lab, "verify", 0, "")?;
         }
         Ok(())
+    });
+}
+
+/// No third host can tell which of the two has lost the VLAN.
+#[test]
+fn of_two_hosts_the_one_whose_bond_has_no_lacp_partner_gives_up_the_gateway() {
+    end_to_end!(|| {
+        let mut lab = stage::cluster(1, 2)?;
+        lab.add_vlan(1, BLUE, Cidr::new([192, 168, 7, 254].into(), 24))?;
+        stage::create(&lab, BLUE, &format!("--gateway {} --yes", lab.gateway(1)))?;
+        let root = lab.root(BLUE)?;
+        stage::add_vms(&mut lab, BLUE, &[root])?;
+        let bond = "ip link add eth3 up type veth peer name switch3; ip link set switch3 up
+            ovs-vsctl del-port eth2 -- add-bond xenbr2 bond0 eth2 eth3 lacp=active";
+        stage::shell(lab.host(root)?, bond).run("making a bond")?;
+        wait_for_output(&lab, "verify", 9, "has no LACP partner")?;
+        lab.wait_for_ping(OFFICE, &vm_on(root), PATIENCE)
     });
 }

@@ -34,6 +34,8 @@ const FLAPPING_VLAN_FAILOVER_MS: u64 = 34_000;
 const FLAPPING_WINDOW_MS: u64 = 60_000;
 /// On a link between pools that has lost packets, BFD waits for up to 30 packets instead of 3.
 const LOSSY_LINK_MS: u64 = 2_700;
+/// A center that loses packets hands over.
+const SICK_CENTER_MS: u64 = 60_000;
 /// A BFD session goes down, and comes up again with one packet a second.
 const BFD_RESTART_MS: u64 = 2_500;
 /// An election, and the start of BFD on the new tunnels.
@@ -160,6 +162,14 @@ impl<'a> Case<'a> {
                 return Some(own.max(self.failover(fault, start)));
             }
             Effect::HostDown(_) | Effect::PathCut(..) => return Some(self.failover(fault, start)),
+            Effect::Sick(host)
+                if is_own(host)
+                    || !self.has_witness
+                    || start <= self.postponed(fault.from_ms, fault.from_ms + SICK_CENTER_MS, fault) =>
+            {
+                (self.recovered_at(fault), "a host on the path loses packets")
+            }
+            Effect::Sick(_) => return Some(self.failover(fault, start)),
             Effect::LinkDown(_) => {
                 let own = Limit { until_ms: with_leader(BFD_RESTART_MS), promise: "the root loses the VLAN" };
                 return Some(own.max(self.failover(fault, start)));
@@ -253,6 +263,7 @@ impl<'a> Case<'a> {
             | Effect::VmsStopped(_) => noticed_at(fault),
             Effect::HostDown(_)
             | Effect::PathCut(..)
+            | Effect::Sick(_)
             | Effect::SiteTransport
             | Effect::LinkDown(_)
             | Effect::VlanBroken(_)
@@ -276,7 +287,7 @@ impl<'a> Case<'a> {
                 Effect::XapiDown(pool) if cause.effect == Effect::VlanGone => self.gateway_pool == Some(pool),
                 Effect::XapiDown(pool) => cause.effect.unfit_hosts().iter().any(|host| host.pool == pool),
                 // These wait for their new tunnels.
-                Effect::PathCut(..) | Effect::SiteTransport => {
+                Effect::Sick(_) | Effect::PathCut(..) | Effect::SiteTransport => {
                     matches!(cause.effect, Effect::Move(_) | Effect::Conversion | Effect::TunnelChange)
                 }
                 Effect::LinkDown(_)
@@ -321,7 +332,7 @@ fn noticed_at(fault: &Fault) -> u64 {
         }
         Effect::XapiDown(_) => XAPI_START_MS,
         // The tunnel that was cut, or those of a new standby, must come up.
-        Effect::PathCut(..) | Effect::SiteTransport | Effect::Move(_) => BFD_RESTART_MS,
+        Effect::Sick(_) | Effect::PathCut(..) | Effect::SiteTransport | Effect::Move(_) => BFD_RESTART_MS,
         Effect::LinkDown(_)
         | Effect::VlanBroken(_)
         | Effect::VlanGone

@@ -89,6 +89,8 @@ pub enum Effect {
     /// The host is dead or frozen, or its VMs have not been started since it booted.
     HostDown(HostName),
     PathCut(HostName, HostName),
+    /// The host's transport port loses some packets.
+    Sick(HostName),
     /// The host has no link to the gateway's VLAN.
     LinkDown(HostName),
     /// The host has that link, but the VLAN's frames don't pass.
@@ -158,7 +160,11 @@ impl Effect {
     /// The hosts that can't hold a role meanwhile.
     pub fn unfit_hosts(self) -> Vec<HostName> {
         match self {
-            Self::HostDown(host) | Self::LinkDown(host) | Self::VlanBroken(host) | Self::Disabled(host) => {
+            Self::Sick(host)
+            | Self::HostDown(host)
+            | Self::LinkDown(host)
+            | Self::VlanBroken(host)
+            | Self::Disabled(host) => {
                 vec![host]
             }
             Self::PathCut(one, other) => vec![one, other],
@@ -175,6 +181,7 @@ impl fmt::Display for Fault {
         match self.effect {
             Effect::HostDown(host) => write!(f, "{host} is down"),
             Effect::PathCut(one, other) => write!(f, "no path between {one} and {other}"),
+            Effect::Sick(host) => write!(f, "{host} loses packets"),
             Effect::LinkDown(host) => write!(f, "{host} has no link to the VLAN"),
             Effect::VlanBroken(host) => write!(f, "the VLAN does not pass at {host}"),
             Effect::VlanGone => write!(f, "no host has the VLAN"),

@@ -1,0 +1,34 @@
+//! The demo step in which a star-center drops large packets, while BFD and small packets still pass.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use asterism_lab::{Defect, Underlay, probe::ProbePlan, wait};
+
+use super::{
+    report::StepResult,
+    testbed::{BLUE, CALM, TICK, TIMEOUT, Testbed, announce},
+};
+
+const DEFECT: Defect = Defect::Mtu(1400);
+const PROMISE: Duration = Duration::from_secs(20);
+
+pub(super) fn sicken_star_center(testbed: &mut Testbed) -> Result<StepResult> {
+    let center = testbed.lab.star_centers(BLUE)?.into_values().last().context("there is no star")?;
+    let neighbours = testbed
+        .lab
+        .vms()
+        .filter(|vm| vm.spec().network == BLUE && vm.host().pool == center.pool && vm.host() != center);
+    let plan = ProbePlan::new().sized(testbed.lab.network(BLUE)?.mtu).all_pairs(neighbours, TICK);
+    anyhow::ensure!(!plan.flows().is_empty(), "no two VMs send through {center}");
+    let (large, before) = (testbed.lab.probe(&plan)?, testbed.before()?);
+    testbed.lab.sicken(center, DEFECT)?;
+    let healed = large.wait_until_calm(large.mark(), CALM, TIMEOUT, |_| true)?;
+    announce(&format!("   asterctl doctor: {}", testbed.wait_for_doctor(&format!("{center}: it drops"))?));
+    testbed.lab.restore(center, Underlay::Transport)?;
+    wait::until("the host is well again", TIMEOUT, || Ok(testbed.lab.ctl(&format!("verify {BLUE}"))?))?;
+    Ok(StepResult::new(&testbed.probes_since(&before))
+        .rows_needed(testbed.rows_since(&before, |_| true)?.0)
+        .took("large packets pass again", healed, Some(PROMISE))
+        .note(format!("the switch port of {center} {DEFECT}; the probes are small")))
+}

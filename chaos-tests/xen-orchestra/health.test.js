@@ -29,7 +29,7 @@ test("an unreachable cluster and a lost hook are one alarm each", async (t) => {
 
 /** The tunnels in p1 by OpenFlow number, which is what rules match. A move can change only that number. */
 async function ports() {
-  const query = "ovs-vsctl --format=csv --no-headings --columns=name,ofport find interface type=vxlan ofport>0";
+  const query = "ovs-vsctl --format=csv --no-headings --columns=name,ofport find interface bfd:enable=true ofport>0";
   const lists = await Promise.all(["h1", "h2"].map((host) => lab(`exec p1/${host} -- ${query}`)));
   return lists.flatMap((list, host) => list.trim().split("\n").map((port) => `${host},${port}`));
 }

@@ -93,13 +93,14 @@ fn add_vms(lab: &mut Lab) -> Result<()> {
     Ok(())
 }
 
-/// The uuids of all ports and interfaces, with their hosts.
+/// The uuids of all ports and interfaces, with their hosts. Those for test packets belong to no network.
 fn rows(lab: &Lab) -> Result<BTreeSet<(HostName, String, String)>> {
     let mut rows = BTreeSet::new();
     for (host, shown) in lab.rows()? {
         for table in ["Port", "Interface"] {
-            let uuids = shown.tables.get(table).into_iter().flat_map(|rows| rows.keys());
-            rows.extend(uuids.map(|uuid| (host, table.to_owned(), uuid.clone())));
+            let all = shown.tables.get(table).into_iter().flatten();
+            let of_networks = all.filter(|(_, row)| row["external_ids"][1][0][1] != "paths");
+            rows.extend(of_networks.map(|(uuid, _)| (host, table.to_owned(), uuid.clone())));
         }
     }
     Ok(rows)

@@ -116,7 +116,7 @@ fn a_host_under_a_second_address_is_refused_or_blocked_and_its_vms_notice_nothin
         stage::shell(lab.host(LEAF)?, listen).run("listening on a second address")?;
         let probe = stage::probe(&lab)?;
         lab.wait_until_all_steered()?;
-        let (mark, rows) = (probe.mark(), lab.host(LEAF)?.rows()?);
+        let (mark, rows) = (probe.mark(), lab.rows()?[&LEAF].clone());
         let add = "host add p1/again --ovsdb tcp:10.10.1.33 --transport storage=10.20.1.4 --datapath netdev";
         wait_for_output(&lab, &format!("{add} --dry-run"), 3, "p1/again is the same Open vSwitch as p1/h3")?;
         // Now it does not answer while it is added.

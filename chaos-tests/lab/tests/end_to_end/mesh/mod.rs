@@ -25,7 +25,7 @@ fn vm_on(host: HostName) -> String {
 }
 
 fn count_tunnels(lab: &Lab, host: HostName, condition: &str) -> Result<usize> {
-    let find = format!("--bare --columns=name find Interface type=vxlan {condition}");
+    let find = format!("--bare --columns=name find Interface type=vxlan options:remote_ip!=flow {condition}");
     Ok(lab.host(host)?.vsctl().run(&find)?.split_whitespace().count())
 }
 

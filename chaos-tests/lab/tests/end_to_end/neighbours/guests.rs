@@ -81,7 +81,7 @@ fn running_tunnels_get_the_secret_address_without_a_flap() {
             ("set", &format!(r#"'bfd:bfd_remote_dst_mac="{PUBLIC}"'"#)),
         ] {
             let script = format!(
-                "for row in $(ovs-vsctl --bare --columns=name find Interface type=vxlan); do \
+                "for row in $(ovs-vsctl --bare --columns=name find Interface bfd:enable=true); do \
                  ovs-vsctl {verb} Interface $row {columns} || exit; done"
             );
             for host in lab.hosts() {

@@ -15,9 +15,10 @@ const TWO: HostName = HostName { pool: 1, host: 2 };
 const ENFORCE: &str = "firewall set blue --mode enforce --default deny --wait verified";
 
 #[test]
-fn the_leader_listens_only_for_a_firewall_and_writes_only_when_it_may() {
+fn the_leader_listens_only_when_needed_and_writes_only_when_it_may() {
     end_to_end!(|| {
         let mut lab = Lab::builder().pools(1).hosts(2).controllers(1).ovsdb_tls().bootstrap()?;
+        lab.ctl("settings --measure-paths off")?;
         stage::create_with_vms(&mut lab, "blue")?;
         let _other_controller =
             lab.netns("c1")?.enter(|| TcpListener::bind("0.0.0.0:6653")).unwrap().unwrap();
@@ -179,6 +180,7 @@ fn a_refused_table_changes_no_flow_and_a_taken_port_is_named() {
             .controllers(1)
             .controller_settings("[openflow]\nport = 7653\n")
             .bootstrap()?;
+        lab.ctl("settings --measure-paths off")?;
         lab.create_network("blue", &[1], &[])?;
         let limit = "-- --id=@t create Flow_Table flow_limit=1 -- set Bridge ast1 flow_tables:2=@t";
         lab.host(ONE)?.vsctl().run(limit)?;

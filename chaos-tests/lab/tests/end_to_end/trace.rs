@@ -140,7 +140,9 @@ fn star() -> Result<(Lab, [HostName; 3])> {
 
 /// Stops elections and repairs, which would end a fault before it is traced.
 fn freeze_topology(lab: &Lab, center: HostName) -> Result<()> {
-    wait_for_output(lab, TRACE, 0, &format!("p1/h2 - {center}  up - up\n{center} - p1/h3  up - up"))?;
+    for hop in [format!("p1/h2 - {center}"), format!("{center} - p1/h3")] {
+        wait_for_output(lab, TRACE, 0, &format!("{hop}  up - up"))?;
+    }
     set_mode(lab, "read-only")?;
     wait_until_connected(lab)
 }

@@ -28,7 +28,9 @@ pub(super) fn convert(lab: &Lab, probe: &Probe, command: &str) -> Result<()> {
 pub(super) fn wait_until_clean(lab: &Lab, bridge: &str) -> Result<()> {
     lab.hosts().try_for_each(|host| {
         wait::until(format!("{} has no firewall", host.name()), PATIENCE, || {
-            let (flows, rows) = (flows(host, bridge)?, host.vsctl().run("list bridge -- list controller")?);
+            let others = "external_ids:asterism-network{!=}paths";
+            let rows = host.vsctl().run(&format!("find bridge {others} -- find controller {others}"))?;
+            let flows = flows(host, bridge)?;
             let is_left = ["asf", "asterism-firewall", "datapath-id", "OpenFlow", "service"]
                 .iter()
                 .any(|it| rows.contains(it));

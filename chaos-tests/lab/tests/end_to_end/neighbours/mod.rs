@@ -143,7 +143,8 @@ fn bfd_between_guests_takes_no_tunnel_down() {
         {
             for host in &hosts {
                 let vsctl = lab.host(*host)?.vsctl();
-                let tunnel = vsctl.run("--bare --columns=_uuid find Interface type=vxlan options:remote_ip!=flow")?;
+                let tunnel =
+                    vsctl.run("--bare --columns=_uuid find Interface type=vxlan options:remote_ip!=flow")?;
                 vsctl.run(&change.replace("{}", tunnel.trim()))?;
             }
         }

@@ -24,6 +24,8 @@ const CLEAN_AFTER_FAULT: u32 = 1024;
 /// A clearly better path would have lost this many packets if it were as bad, and has lost a sixth at most.
 const EXPECTED_LOSS: u32 = 10;
 const BETTER_FACTOR: u32 = 6;
+/// The frames of one burst.
+const BURST: u32 = 16;
 /// The payload of the shortest Ethernet frame.
 const SMALLEST: u16 = 46;
 /// The most that fits into an OpenFlow message beside its actions.
@@ -141,11 +143,10 @@ impl History {
     }
 
     /// One burst of the next test. Full frames come first, so that a full queue does not look like a limit.
-    pub(super) fn volleys(&self, size: u16) -> Vec<Volley> {
+    pub(super) fn volleys(&self, size: u16, full: u32) -> Vec<Volley> {
         let size = size.min(LARGEST);
         let Some(Limit { passes, fails, .. }) = self.limit.filter(|limit| limit.passes < size) else {
-            // As many as TCP sends at its start. A bad cable loses large frames more often than small ones.
-            return vec![Volley { size, copies: 10 }, Volley { size: SMALLEST, copies: 6 }];
+            return vec![Volley { size, copies: full }, Volley { size: SMALLEST, copies: BURST - full }];
         };
         let step = |number| u16::try_from(u32::from(fails - passes) * number / SEARCH_STEPS).unwrap_or(0);
         let between = (0..=SEARCH_STEPS).map(|number| (passes + step(number)).min(size));

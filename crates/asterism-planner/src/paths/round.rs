@@ -3,19 +3,27 @@
 //! A round has [`SLOTS`] slots. In each, a host sends at most one burst of 16 frames, and receives at most
 //! one. So the leaves of a star never fill a queue of its center. Paths that find no slot come first in the
 //! next round, which samples large stars and meshes.
+//!
+//! A link between pools may be slow, and tests that fill it would cause the loss that they report. So it also
+//! takes one burst in a slot, and that has only one frame of full size.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
 };
 
-use asterism_model::{HostId, NetworkState, PrivateNetwork, TunnelKind, path_bridge::TrafficLevel};
+use asterism_model::{HostId, NetworkState, PoolLink, PrivateNetwork, TunnelKind, path_bridge::TrafficLevel};
 use serde::{Deserialize, Serialize};
 
 use super::{Count, End, Pair, PathTable, ordered, pair_of};
 use crate::{Tick, participants::Participants, timing};
 
 const SLOTS: u32 = 24;
+/// A closely watched path between pools leaves these slots free.
+const ODD_SLOTS: u32 = 0xaaaa_aaaa;
+/// The frames of full size in a burst inside a pool: as many as TCP sends at its start. A bad cable loses
+/// them more often than small ones.
+const FULL_FRAMES: u32 = 10;
 /// The bursts in each direction of a path that is watched closely. Other paths get one.
 const CLOSE_BURSTS: usize = 4;
 /// The closely watched paths of one host. They leave a third of its slots to the others.
@@ -103,13 +111,16 @@ impl PathTable {
         let mut slots = Slots::default();
         let tests = due.into_iter().filter_map(|(pair @ &[one, other], path)| {
             let owner = state.network_or_trunk(path.network)?;
-            let bursts = if close.contains(pair) { CLOSE_BURSTS } else { 1 };
-            let taken = slots.take([one.host, other.host], bursts)?;
+            let link = state.pool_link(one.host, other.host);
+            // The search for a limit needs many large frames.
+            let is_heavy = link.is_some() && path.history.drops(path.size);
+            let bursts = if close.contains(pair) && !is_heavy { CLOSE_BURSTS } else { 1 };
+            let taken = slots.take([one.host, other.host], link, bursts)?;
             let directions =
                 [direction(state, owner, one, other, &taken)?, direction(state, owner, other, one, &taken)?];
             Some(Test {
                 directions,
-                volleys: path.history.volleys(path.size),
+                volleys: path.history.volleys(path.size, if link.is_some() { 1 } else { FULL_FRAMES }),
                 is_encrypted: path.is_encrypted,
             })
         });
@@ -248,20 +259,30 @@ fn direction(
     })
 }
 
-/// For each host, a bit for each slot that is taken.
+/// A bit for each slot that is taken.
 #[derive(Default)]
-struct Slots(BTreeMap<HostId, u32>);
+struct Slots {
+    of_hosts: BTreeMap<HostId, u32>,
+    of_links: BTreeMap<PoolLink, u32>,
+}
 
 impl Slots {
-    /// The first slots that are free at both hosts, if there are enough.
-    fn take(&mut self, hosts: [HostId; 2], count: usize) -> Option<Vec<u32>> {
-        let taken = hosts.iter().filter_map(|host| self.0.get(host)).fold(0, |all, bits| all | bits);
+    /// The first slots that are free at both hosts and on their link, if there are enough.
+    fn take(&mut self, hosts: [HostId; 2], link: Option<PoolLink>, count: usize) -> Option<Vec<u32>> {
+        let of_link = link.map(|link| self.of_links.entry(link).or_default());
+        let spared = if link.is_some() && count > 1 { ODD_SLOTS } else { 0 };
+        let of_hosts = hosts.iter().filter_map(|host| self.of_hosts.get(host));
+        let taken = of_hosts.chain(of_link.as_deref()).fold(spared, |all, bits| all | bits);
         let free = Vec::from_iter((0..SLOTS).filter(|slot| taken & 1 << slot == 0).take(count));
         if free.len() < count {
             return None;
         }
+        let bits: u32 = free.iter().map(|slot| 1 << slot).sum();
+        if let Some(taken) = of_link {
+            *taken |= bits;
+        }
         for host in hosts {
-            *self.0.entry(host).or_default() |= free.iter().map(|slot| 1 << slot).sum::<u32>();
+            *self.of_hosts.entry(host).or_default() |= bits;
         }
         Some(free)
     }

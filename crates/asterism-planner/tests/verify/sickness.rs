@@ -192,6 +192,21 @@ fn nothing_moves_unless_a_host_is_to_blame() {
     }
 }
 
+#[test]
+fn tests_leave_most_of_a_lossy_link_of_one_megabit_to_the_vms() {
+    const HEADERS: u32 = 64;
+    let mut trial = Trial::dual(&[3, 3]);
+    trial.defect = Box::new(|from, to| ((from > 3) != (to > 3)).then_some(Loses(200)));
+    trial.rounds.clear();
+    let mut bytes = 0;
+    for test in trial.run(60).rounds.iter().flat_map(|round| &round.tests) {
+        for out in test.directions.iter().filter(|it| it.from.host.0 <= 3 && it.to.host.0 > 3) {
+            bytes += test.volleys.iter().map(|it| out.sent(it) * (u32::from(it.size) + HEADERS)).sum::<u32>();
+        }
+    }
+    assert!((1..300_000).contains(&(bytes * 8 / 60)), "{bytes} bytes in a minute");
+}
+
 /// Chance alone makes some paths look worse than others here.
 #[test]
 fn an_hour_of_equal_loss_near_the_threshold_moves_nothing() {

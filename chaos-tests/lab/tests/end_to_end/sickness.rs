@@ -32,8 +32,10 @@ fn basic_a_drain_avoids_a_standby_that_drops_large_packets() {
         wait_for_output(&lab, "topology blue", 0, "★ p1/h3")?;
         let fault = "p1/h2: it drops large packets: the largest MTU that passes is 1350";
         assert!(wait_for_output(&lab, "verify", 9, fault)?.contains("affected VMs: vm-blue-p1h2\n"));
-        assert!(wait_for_output(&lab, "trace p1/h2 p1/h3", 9, "MTU 1350 passes")?.contains(fault));
-        wait_for_output(&lab, "trace p1/h1 p1/h3", 0, "MTU 1450 passes")?;
+        assert!(
+            wait_for_output(&lab, "trace vm-blue-p1h2 vm-blue-p1h3", 9, "MTU 1350 passes")?.contains(fault)
+        );
+        wait_for_output(&lab, "trace vm-blue-p1h1 vm-blue-p1h3", 0, "MTU 1450 passes")?;
         let refused = lab.ctl("network move-center blue --to p1/h2").unwrap_err().chain();
         assert!(refused.contains("p1/h2 is sick"), "{refused}");
         lab.restore(STANDBY, Underlay::Transport)?;

@@ -10,7 +10,8 @@ const WAIT = "--wait verified --wait-unreachable --wait-timeout 2m";
 test("an alarm becomes a failed task on the object that causes it", async (t) => {
   const { xo, form, tasks } = await loaded(t, { alarmSeconds: 1 });
   await xo.call("asterism.createNetwork", form("sick", ["p1", "p2"]));
-  await lab("cut p1/h2 --link transport");
+  // With a cut transport, the alarm is about the host or about the network, depending on the host's role.
+  await lab("cut p1/h2 --link management");
   t.after(() => lab("restore p1/h2"));
   const task = await until(() => tasks(/host p1\/h2: /)[0]);
   assert.deepEqual([task.status, task.properties.type], ["failure", "asterism:alarm"]);

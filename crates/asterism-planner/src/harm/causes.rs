@@ -16,7 +16,10 @@ use asterism_model::{
     problem::{Harm, Kind},
 };
 
-use crate::{Targets, verify::Problem};
+use crate::{
+    Targets,
+    verify::{Problem, Severity},
+};
 
 /// The failures of a whole host. Each explains those after it.
 const FAILURES: [Kind; 5] =
@@ -110,7 +113,9 @@ impl<'a> Finder<'a> {
     /// It may be the problem itself.
     fn cause_of(&self, at: Index) -> Option<Index> {
         let problem = &self.problems[at];
-        if problem.kind.breaks_isolation() || !problem.ports.is_empty() {
+        // A link that loses packets is apart at times. Its alarm would never last long enough to begin.
+        let is_relaxed_link = problem.kind == Kind::LossyLink && problem.severity == Severity::Note;
+        if is_relaxed_link || problem.kind.breaks_isolation() || !problem.ports.is_empty() {
             return None;
         }
         if let Some(cause) = self.of_pools.get(problem.pools.as_slice()) {

@@ -5,9 +5,9 @@
 #   underlay_nft ARGUMENT...    runs nft beside the bridge that joins the hosts
 #   transfers COMMAND [RATE]    runs transfers.py between VMs on two other hosts
 
-# measure_defects LABEL ROOT PORT: fails if TCP is back too late, or the root is not named.
+# measure_defects LABEL ROOT PORT: fails if TCP is back too late, or the root is not named within a minute.
 measure_defects() {
-    local label=$1 root=$2 port=$3 defect name limit selection before during after seconds named status=0
+    local label=$1 root=$2 port=$3 defect name limit selection before during after seconds named began status=0
     local random='numgen random mod 100'
     for defect in "loses 2 %:60:$random lt 2" "loses 5 %:60:$random lt 5" "loses 20 %:20:$random lt 20" \
         "MTU 1400:20:ip length gt 1400"; do
@@ -17,9 +17,14 @@ measure_defects() {
         underlay_nft "add table bridge sick; add chain bridge sick forward { type filter hook forward priority 0; }
             add rule bridge sick forward iifname $port $selection drop
             add rule bridge sick forward oifname $port $selection drop"
+        began=$SECONDS
         read -r during after seconds < <(transfers recover "$before")
         named=yes
-        [[ $(asterctl verify 2>&1) =~ "$root: it "(loses|drops) ]] || named=no
+        # BFD may replace the root before the test packets have a result.
+        until [[ $(asterctl verify 2>&1) =~ "$root: it "(loses|drops) ]]; do
+            ((SECONDS < began + 60)) || { named=no && break; }
+            sleep 1
+        done
         print_defect "$label" "$name" "$before" "$during" "$after" "$seconds (<=$limit)" $named
         [[ $seconds -le $limit && $named = yes ]] || status=1
         underlay_nft delete table bridge sick

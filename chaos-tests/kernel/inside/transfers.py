@@ -1,9 +1,9 @@
 """TCP transfers of two seconds between two VMs, for the benchmarks of a sick center.
 
 transfers.py serve                  receives them
-transfers.py rate ADDRESS           prints the median of three, in Mbit/s
-transfers.py recover ADDRESS RATE   repeats them until one reaches 0.8 of the rate; prints the median rate
-                                    until then, the last rate, and the seconds until the last one began
+transfers.py rate ADDRESS           prints the median of five, in Mbit/s
+transfers.py recover ADDRESS RATE   repeats them until the first and the median of five in a row reach 0.8 of
+                                    the rate; prints the median before, theirs, and when they began
 """
 
 import contextlib
@@ -17,6 +17,7 @@ import time
 PORT = 5201
 SECONDS = 2
 PATIENCE = 120
+SERIES = 5
 BLOCK = bytes(1 << 16)
 # The place of `tcpi_bytes_acked` in Linux's `struct tcp_info`.
 BYTES_ACKED = struct.Struct("120xQ")
@@ -48,22 +49,22 @@ def transfer(address: str) -> float:
 
 
 def recover(address: str, rate: float) -> None:
-    began = time.monotonic()
-    slow: list[float] = []
+    """One fast transfer proves nothing: a bond may leave the sick center for a moment."""
+    rates = [transfer(address) for _ in range(SERIES)]
     while True:
-        waited = time.monotonic() - began
-        last = transfer(address)
-        if last >= 0.8 * rate or waited > PATIENCE:
-            print(f"{statistics.median(slow or [last]):.1f} {last:.1f} {waited:.0f}")
+        slow, last = rates[:-SERIES], rates[-SERIES:]
+        waited = len(slow) * SECONDS
+        if min(last[0], statistics.median(last)) >= 0.8 * rate or waited > PATIENCE:
+            print(f"{statistics.median(slow or last):.1f} {statistics.median(last):.1f} {waited}")
             return
-        slow.append(last)
+        rates.append(transfer(address))
 
 
 match sys.argv[1:]:
     case ["serve"]:
         socketserver.ThreadingTCPServer(("", PORT), Sink).serve_forever()
     case ["rate", server]:
-        print(f"{statistics.median(transfer(server) for _ in range(3)):.1f}")
+        print(f"{statistics.median(transfer(server) for _ in range(SERIES)):.1f}")
     case ["recover", server, before]:
         recover(server, float(before))
     case _:

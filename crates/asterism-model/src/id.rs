@@ -135,8 +135,11 @@ uuid!(RowUuid, "row uuid");
 uuid!(XapiUuid, "XAPI uuid");
 
 fn parse_uuid(text: &str) -> Option<u128> {
-    let lengths: Vec<usize> = text.split('-').map(str::len).collect();
-    if lengths == [8, 4, 4, 4, 12] { parse_hex(&text.replace('-', "")) } else { None }
+    let bytes: &[u8; 36] = text.as_bytes().try_into().ok()?;
+    bytes.iter().enumerate().try_fold(0, |value, (place, byte)| match place {
+        8 | 13 | 18 | 23 => (*byte == b'-').then_some(value),
+        _ => Some(value << 4 | u128::from(char::from(*byte).to_digit(16)?)),
+    })
 }
 
 /// Exactly 32 hexadecimal digits, or nothing.

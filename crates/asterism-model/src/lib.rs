@@ -17,6 +17,7 @@ pub mod audit;
 pub mod backoff;
 pub mod backup;
 mod bfd_address;
+mod by_pool;
 pub mod caller;
 pub mod clocks;
 pub mod command;

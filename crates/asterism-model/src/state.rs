@@ -13,6 +13,7 @@ use crate::{
     HostRef, Membership, Name, NetworkId, NodeId, Pool, PoolId, PrivateNetwork, Reply, RequestId,
     SealedSecret, SessionId, StoredToken, Topology,
     alarms::{Alarms, Webhook},
+    by_pool::ByPool,
     history::History,
     network::is_default,
     session::Session,
@@ -61,10 +62,10 @@ pub struct NetworkState {
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) membership: Membership,
     pub(crate) pools: Shared<BTreeMap<PoolId, Pool>>,
-    pub(crate) hosts: Shared<BTreeMap<HostId, Host>>,
-    pub(crate) networks: Shared<BTreeMap<NetworkId, PrivateNetwork>>,
+    pub(crate) hosts: Shared<ByPool<HostId, Host>>,
+    pub(crate) networks: Shared<ByPool<NetworkId, PrivateNetwork>>,
     #[serde(default, skip_serializing_if = "is_default")]
-    pub(crate) trunks: Shared<BTreeMap<NetworkId, PrivateNetwork>>,
+    pub(crate) trunks: Shared<ByPool<NetworkId, PrivateNetwork>>,
     pub(crate) topologies: Shared<BTreeMap<NetworkId, Topology>>,
     pub(crate) sessions: BTreeMap<SessionId, Session>,
     pub(crate) events: VecDeque<Arc<Event>>,
@@ -202,12 +203,35 @@ impl NetworkState {
 
     /// The hosts of a pool in order of their ids, leaving ones included.
     pub fn hosts_of(&self, pool: PoolId) -> impl Iterator<Item = &Host> {
-        self.hosts.values().filter(move |host| host.pool == pool)
+        self.hosts.in_pool(pool)
+    }
+
+    /// The hosts of a network's pools, ordered by id. It may leave some of them out.
+    pub fn hosts_in_pools_of(&self, network: &PrivateNetwork) -> Vec<&Host> {
+        let mut hosts = Vec::from_iter(network.pools.keys().flat_map(|pool| self.hosts_of(*pool)));
+        hosts.sort_by_key(|host| host.id);
+        hosts
+    }
+
+    pub fn networks_in(&self, pool: PoolId) -> impl Iterator<Item = &PrivateNetwork> + Clone {
+        self.networks.in_pool(pool)
+    }
+
+    /// The networks and trunks of a host's pool. They may leave it out.
+    pub fn networks_and_trunks_at(&self, host: HostId) -> impl Iterator<Item = &PrivateNetwork> + Clone {
+        self.pool_of(host)
+            .into_iter()
+            .flat_map(|pool| self.networks_in(pool).chain(self.trunks.in_pool(pool)))
+    }
+
+    /// Those of them that have tunnels.
+    pub fn tunnel_owners_at(&self, host: HostId) -> impl Iterator<Item = &PrivateNetwork> + Clone {
+        self.networks_and_trunks_at(host).filter(|network| network.trunk.is_none())
     }
 
     /// The hosts that a network spans, leaving ones left out.
     pub fn participants_of<'a>(&'a self, network: &'a PrivateNetwork) -> impl Iterator<Item = &'a Host> {
-        self.hosts.values().filter(|host| network.spans(host))
+        self.hosts_in_pools_of(network).into_iter().filter(|host| network.spans(host))
     }
 
     /// How operators write a host; a forgotten one is written by its id.

@@ -132,7 +132,7 @@ pub fn host(state: &NetworkState, host: &Host) -> v1::Host {
 pub fn pool(state: &NetworkState, pool: &Pool) -> v1::Pool {
     let mut hosts: Vec<String> = state.hosts_of(pool.id).map(|host| state.host_label(host.id)).collect();
     hosts.sort();
-    let spans = state.networks().values().filter(|network| network.pools.contains_key(&pool.id));
+    let spans = state.networks_in(pool.id);
     let mut networks: Vec<String> = spans.map(|network| network.name.to_string()).collect();
     networks.sort();
     let xapi = xapi_pool(state, pool);

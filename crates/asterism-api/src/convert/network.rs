@@ -152,7 +152,7 @@ pub fn network(state: &NetworkState, network: &PrivateNetwork) -> v1::Network {
     });
     let bridges = network.pools.keys().map(|pool| (state.pool_label(*pool), network.bridge(*pool)));
     let pool_center = topology.and_then(|topology| topology.pool_center.as_ref());
-    let left_out = state.hosts().values().filter_map(|host| {
+    let left_out = state.hosts_in_pools_of(network).into_iter().filter_map(|host| {
         let why = network.left_out(host)?.to_string();
         Some(v1::LeftOutHost { host: state.host_label(host.id), why })
     });

@@ -6,7 +6,7 @@ use crate::v1;
 
 /// A host's roles, ordered by network name, without `waiting_for`.
 pub fn roles(state: &NetworkState, host: &Host) -> Vec<v1::Office> {
-    let networks = state.networks().values().filter(|network| network.pools.contains_key(&host.pool));
+    let networks = state.networks_in(host.pool);
     let mut roles: Vec<v1::Office> = networks.filter_map(|network| role(state, network, host)).collect();
     roles.sort_by(|a, b| a.network.cmp(&b.network));
     roles

@@ -392,7 +392,7 @@ impl NetworkState {
 
     /// The hosts of a network's pools, with or without its transport, except leaving ones.
     fn hosts_in<'a>(&'a self, network: &'a PrivateNetwork) -> impl Iterator<Item = &'a Host> {
-        self.hosts.values().filter(|host| host.is_participant() && network.pools.contains_key(&host.pool))
+        self.hosts_in_pools_of(network).into_iter().filter(|host| host.is_participant())
     }
 
     pub(super) fn check_vni(&self, requested: Option<Vni>) -> Result<(), Refusal> {

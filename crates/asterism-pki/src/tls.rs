@@ -3,7 +3,11 @@
 //! The caller owns the socket. It runs the handshake on a [`TlsConnector::session`], and then calls
 //! [`TlsConnector::verify`].
 
-use std::{collections::BTreeSet, fmt};
+use std::{
+    collections::BTreeSet,
+    fmt,
+    sync::{Mutex, PoisonError},
+};
 
 use asterism_model::CertificateFingerprint;
 use openssl::{
@@ -39,7 +43,7 @@ pub enum Accept {
 }
 
 /// The controller's own certificate (PEM, with its chain) and private key (PEM).
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Identity {
     pub certificate_pem: Vec<u8>,
     pub key_pem: Vec<u8>,
@@ -99,18 +103,13 @@ pub struct TlsConnector {
 impl TlsConnector {
     pub fn new(options: TlsOptions<'_>) -> Result<Self, TlsConfigError> {
         let TlsOptions { ciphers, accept, identity, required_name } = options;
-        let mut builder = base_context(SslMethod::tls_client(), ciphers).map_err(TlsConfigError::Setup)?;
-        match &accept {
-            Accept::SignedBy(pem) => trust_authority(&mut builder, pem)?,
-            // Chain, names and dates do not matter. `verify` checks the certificate after the handshake has
-            // proven that the host has its key.
-            Accept::Pinned(_) | Accept::Any => builder.set_verify_callback(SslVerifyMode::PEER, |_, _| true),
-        }
-        if let Some(identity) = identity {
-            present(&mut builder, identity)?;
-        }
-        let connector =
-            Self { context: builder.build(), accept, required_name: required_name.map(str::to_owned) };
+        let authority = match &accept {
+            Accept::SignedBy(pem) => Some(pem.clone()),
+            Accept::Pinned(_) | Accept::Any => None,
+        };
+        let context =
+            ClientSettings { ciphers: ciphers.into(), authority, identity: identity.cloned() }.context()?;
+        let connector = Self { context, accept, required_name: required_name.map(str::to_owned) };
         if let Some(name) = required_name {
             connector.session().map_err(|_| TlsConfigError::RequiredName(name.to_owned()))?;
         }
@@ -156,6 +155,39 @@ impl TlsConnector {
     }
 }
 
+/// All that the context of a client depends on.
+#[derive(PartialEq, Eq)]
+struct ClientSettings {
+    ciphers: String,
+    authority: Option<Vec<u8>>,
+    identity: Option<Identity>,
+}
+
+impl ClientSettings {
+    /// A context takes milliseconds to make, and most hosts need the same one as the host before them.
+    fn context(self) -> Result<SslContext, TlsConfigError> {
+        static LAST: Mutex<Option<(ClientSettings, SslContext)>> = Mutex::new(None);
+        let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, context)) = last.as_ref().filter(|(settings, _)| *settings == self) {
+            return Ok(context.clone());
+        }
+        let mut builder =
+            base_context(SslMethod::tls_client(), &self.ciphers).map_err(TlsConfigError::Setup)?;
+        match &self.authority {
+            Some(pem) => trust_authority(&mut builder, pem)?,
+            // Chain, names and dates do not matter. `verify` checks the certificate after the handshake has
+            // proven that the host has its key.
+            None => builder.set_verify_callback(SslVerifyMode::PEER, |_, _| true),
+        }
+        if let Some(identity) = &self.identity {
+            present(&mut builder, identity)?;
+        }
+        let context = builder.build();
+        *last = Some((self, context.clone()));
+        Ok(context)
+    }
+}
+
 /// A server whose clients must prove that they have the key of some certificate. The caller must check the
 /// [`fingerprint`] of that certificate.
 pub fn server_context(identity: &Identity) -> Result<SslContext, TlsConfigError> {
@@ -181,6 +213,9 @@ fn base_context(method: SslMethod, ciphers: &str) -> Result<SslContextBuilder, E
     // An interrupted write is repeated from a buffer that may have grown and moved meanwhile.
     builder
         .set_mode(SslMode::ENABLE_PARTIAL_WRITE | SslMode::ACCEPT_MOVING_WRITE_BUFFER | SslMode::AUTO_RETRY);
+    // Most connections are idle, apart from short messages. These then cost one read, and no memory.
+    builder.set_mode(SslMode::RELEASE_BUFFERS);
+    builder.set_read_ahead(true);
     builder.set_verify(SslVerifyMode::PEER);
     Ok(builder)
 }

@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-sections=(planner vms cost waits failures moves xcp-ng scale networks kernel pools mesh gateway web firewall paths
+sections=(planner vms cost waits failures moves xcp-ng scale networks kernel pools mesh gateway web firewall paths fleet
     sites-controllers sites-pools shared-{100,250,traffic,addresses,storms,conversions,kernel})
 out=target/bench
 
@@ -49,6 +49,7 @@ measure() {
         shared-addresses | shared-storms) measure_sharing "${1#shared-}" 1 ;;
         firewall) .ci/setup.sh ovn-central ovn-host iperf3 >&2 && measure_firewalls ;;
         paths) .ci/setup.sh mmdebstrap genext2fs iperf3 >&2 && measure_paths ;;
+        fleet) measure_fleet ;;
         pools) measure_pools ;;
         mesh) compare_shapes ;;
         gateway) time_gateway_failures ;;
@@ -123,6 +124,13 @@ measure_paths() {
         esac || status=1
     done
     return $status
+}
+
+# Real hosts have their own disks.
+measure_fleet() {
+    find_programs &&
+        TMPDIR=/dev/shm "$ASTERISM_BIN_DIR/asterism-fleet" operation 32:20 320:200 1024:1000 && echo &&
+        TMPDIR=/dev/shm "$ASTERISM_BIN_DIR/asterism-fleet" power-cut 320:200
 }
 
 measure_sharing() {

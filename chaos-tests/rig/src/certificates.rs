@@ -20,9 +20,9 @@ pub fn make(dir: &Path, ids: impl IntoIterator<Item = u64>) {
 
 /// The same files for nodes 1 to 4. All tests of a run get copies, since RSA keys take a second to make.
 pub(crate) fn copy_shared(to: &Path) {
-    // nextest starts a process for each test. This one is target/PROFILE/deps/NAME.
+    // nextest starts a process for each test.
     let run = env::var("NEXTEST_RUN_ID").unwrap_or_else(|_| format!("{}-{}", process::id(), now() / 3600));
-    let cache = env::current_exe().unwrap().parent().unwrap().with_file_name("test-certificates");
+    let cache = crate::profile_dir().join("test-certificates");
     fs::create_dir_all(&cache).unwrap();
     let lock = File::open(&cache).unwrap();
     lock.lock().unwrap();

@@ -18,7 +18,7 @@ use nix::{
 };
 use tempfile::TempDir;
 
-use crate::{certificates, ports, until};
+use crate::{certificates, ports, profile_dir, until};
 
 /// The processes end when this is dropped. A failed test prints their logs.
 pub struct Cluster {
@@ -109,8 +109,7 @@ impl Cluster {
 
     /// `asterismd` with a node's configuration.
     pub fn command(&self, node: u64) -> Command {
-        // This test is target/PROFILE/deps/NAME.
-        let program = std::env::current_exe().unwrap().parent().unwrap().with_file_name("asterismd");
+        let program = profile_dir().join("asterismd");
         assert!(program.exists(), "build the daemon first: cargo build --workspace --bins --tests");
         let mut command = Command::new(program);
         command.arg("--config").arg(self.config(node));
@@ -152,7 +151,11 @@ impl Cluster {
     }
 
     fn signal(&self, node: u64, signal: Signal) {
-        kill(Pid::from_raw(self.processes[&node].id().cast_signed()), signal).unwrap();
+        kill(self.pid(node), signal).unwrap();
+    }
+
+    pub fn pid(&self, node: u64) -> Pid {
+        Pid::from_raw(self.processes[&node].id().cast_signed())
     }
 
     pub async fn ended(&mut self, node: u64) -> ExitStatus {

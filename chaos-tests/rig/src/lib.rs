@@ -14,7 +14,7 @@ mod queries;
 mod relay;
 mod webhook;
 
-use std::{fmt::Display, time::Duration};
+use std::{fmt::Display, path::PathBuf, time::Duration};
 
 use asterism_api::v1;
 use tokio::time::{Instant, sleep};
@@ -45,4 +45,9 @@ pub async fn until_true(what: &str, mut holds: impl FnMut() -> bool) {
 pub fn add_pool(name: &str) -> v1::WriteRequest {
     let operation = v1::write_request::Operation::AddPool(v1::AddPool { name: name.into() });
     v1::WriteRequest { request_id: None, operation: Some(operation) }
+}
+
+/// target/PROFILE, which has the programs. Tests are in its folder `deps`.
+fn profile_dir() -> PathBuf {
+    std::env::current_exe().unwrap().ancestors().skip(1).find(|dir| !dir.ends_with("deps")).unwrap().into()
 }

@@ -15,11 +15,12 @@ const OURS: &[(&str, &[&str])] = &[
     ("asterism-openflow", &[]),
     ("asterism-firewall", &["asterism-model", "asterism-openflow"]),
     ("asterism-file", &[]),
+    ("asterism-deadline", &[]),
     ("asterism-pki", &["asterism-file", "asterism-model"]),
     // asterism-raft and asterism-api use asterism-pki in tests only.
     ("asterism-raft", &["asterism-file", "asterism-model", "asterism-pki"]),
-    ("asterism-ovsdb", &["asterism-model", "asterism-pki"]),
-    ("asterism-xapi", &["asterism-model", "asterism-pki"]),
+    ("asterism-ovsdb", &["asterism-deadline", "asterism-model", "asterism-pki"]),
+    ("asterism-xapi", &["asterism-deadline", "asterism-model", "asterism-pki"]),
     ("asterism-api", &["asterism-model", "asterism-pki"]),
     ("asterism-client", &["asterism-api", "asterism-file", "asterism-model", "asterism-pki"]),
     ("asterism-http", &["asterism-api", "asterism-model", "asterism-client"]),
@@ -47,6 +48,7 @@ const OURS: &[(&str, &[&str])] = &[
         &[
             "asterism-api",
             "asterism-client",
+            "asterism-deadline",
             "asterism-file",
             "asterism-firewall",
             "asterism-http",
@@ -59,6 +61,10 @@ const OURS: &[(&str, &[&str])] = &[
             "asterism-recording",
             "asterism-xapi",
         ],
+    ),
+    (
+        "asterism-fleet",
+        &["asterism-api", "asterism-client", "asterism-model", "asterism-ovsdb", RIG, TESTKIT],
     ),
     (TESTKIT, &["asterism-model", "asterism-planner"]),
     (RIG, &["asterism-api", "asterism-model", "asterism-pki", "asterism-xapi-sim"]),

@@ -87,6 +87,8 @@ impl Leader {
             | Event::PoolCalled { .. }
             | Event::Paths(_)
             | Event::Proposed { .. }
+            | Event::Queued { .. }
+            | Event::Batch { .. }
             | Event::Wake => {}
         }
         let is_deposed = matches!(event, Event::Deposed);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{Backoff, codec::Limits, rpc::Liveness, tls::TlsConfig};
+use crate::{Admission, Backoff, codec::Limits, rpc::Liveness, tls::TlsConfig};
 
 /// Settings of one host's session.
 #[derive(Debug, Clone)]
@@ -13,7 +13,7 @@ pub struct SessionConfig {
     pub connect_deadline: Duration,
     /// For the schema and for the first picture, each. Longer than a call: a big host has megabytes to send.
     pub picture_deadline: Duration,
-    /// For a claim or a transaction, from the moment it is asked for.
+    /// For a claim or a transaction, until it is sent and until its answer, each.
     pub call_deadline: Duration,
     pub liveness: Liveness,
     pub backoff: Backoff,
@@ -21,6 +21,7 @@ pub struct SessionConfig {
     /// flaps. The effects of our own transactions are shown at once.
     pub picture_interval: Duration,
     pub limits: Limits,
+    pub admission: Admission,
 }
 
 impl Default for SessionConfig {
@@ -40,6 +41,7 @@ impl Default for SessionConfig {
             backoff: Backoff { first: Duration::from_millis(200), longest: Duration::from_secs(10) },
             picture_interval: Duration::from_millis(20),
             limits: Limits::default(),
+            admission: Admission::for_threads(1),
         }
     }
 }

@@ -2,18 +2,38 @@
 //!
 //! Gives a byte stream and nothing more; [`crate::rpc`] speaks on it.
 
-use std::{io, net::IpAddr, pin::Pin, sync::Arc, time::Duration};
+use std::{
+    future::poll_fn,
+    io,
+    net::IpAddr,
+    pin::{Pin, pin},
+    sync::Arc,
+    task::Poll,
+    time::Duration,
+};
 
+use asterism_deadline::timeout;
 use asterism_model::{CertificateFingerprint, OvsdbEndpoint};
 use asterism_pki::tls::TlsConnector;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::{TcpStream, UnixStream},
-    time::timeout,
+    sync::Notify,
+    time,
 };
 use tokio_openssl::SslStream;
 
-use crate::tls::{TlsConfig, TlsConfigError, TlsError};
+use crate::{
+    admission::{Admission, Reading},
+    tls::{TlsConfig, TlsConfigError, TlsError},
+};
+
+/// How long a connection waits for these two before it is closed. After 10 s with an unfinished handshake,
+/// ovsdb-server 3.1 takes more and more CPU time.
+const ADMISSION: Duration = Duration::from_millis(500);
+const SIGNATURE: Duration = Duration::from_secs(3);
+
+type Connected = (Pin<Box<dyn Stream>>, Ends);
 
 /// A connected stream of either kind.
 pub trait Stream: AsyncRead + AsyncWrite + Send {}
@@ -108,7 +128,7 @@ impl Dialer {
         Ok(self.dial_with_ends().await?.0)
     }
 
-    pub(crate) async fn dial_with_ends(&self) -> Result<(Pin<Box<dyn Stream>>, Ends), ConnectError> {
+    pub(crate) async fn dial_with_ends(&self) -> Result<Connected, ConnectError> {
         match &self.endpoint {
             OvsdbEndpoint::Unix(path) => {
                 Ok((Box::pin(self.within(UnixStream::connect(path)).await?), Ends::default()))
@@ -116,6 +136,38 @@ impl Dialer {
             OvsdbEndpoint::Tcp(address) | OvsdbEndpoint::Ssl(address) => {
                 self.secure(self.within(TcpStream::connect(address)).await?).await
             }
+        }
+    }
+
+    /// Waits for admission once the host has accepted the connection, so dead hosts stand in no queue. If that
+    /// takes long, it calls `on_queued`, and later dials again.
+    pub(crate) async fn dial_in_turn(
+        &self,
+        admission: &Admission,
+        urgency: &Notify,
+        on_queued: impl Fn(),
+    ) -> Result<(Connected, Option<Reading>), ConnectError> {
+        let (OvsdbEndpoint::Tcp(address) | OvsdbEndpoint::Ssl(address)) = &self.endpoint else {
+            return Ok((self.dial_with_ends().await?, None));
+        };
+        loop {
+            let connect = || self.within(TcpStream::connect(address));
+            let (stream, mut admitted) = (connect().await?, pin!(admission.read(urgency)));
+            let (reading, stream) = match time::timeout(ADMISSION, &mut admitted).await {
+                Ok(reading) => (reading, stream),
+                Err(_) => {
+                    drop(stream);
+                    on_queued();
+                    (admitted.await, connect().await?)
+                }
+            };
+            let Some(tls) = &self.tls else { return Ok((self.secure(stream).await?, Some(reading))) };
+            // Hosts that hung may all answer at once, and each then needs our signature.
+            let handshake = self.begin_handshake(tls, stream).await?;
+            if time::timeout(SIGNATURE, admission.turn()).await.is_ok() {
+                return Ok((self.end_handshake(tls, handshake).await?, Some(reading)));
+            }
+            on_queued();
         }
     }
 
@@ -134,12 +186,22 @@ impl Dialer {
         Ok(dialer.secure(stream).await?.0)
     }
 
-    async fn secure(&self, stream: TcpStream) -> Result<(Pin<Box<dyn Stream>>, Ends), ConnectError> {
+    async fn secure(&self, stream: TcpStream) -> Result<Connected, ConnectError> {
+        if let Some(tls) = &self.tls {
+            return self.end_handshake(tls, self.begin_handshake(tls, stream).await?).await;
+        }
         self.prepare(&stream)?;
-        let local = Some(stream.local_addr().map_err(|error| self.dial_error(error))?.ip().to_canonical());
-        let Some(tls) = &self.tls else { return Ok((Box::pin(stream), Ends { local, certificate: None })) };
-        let (stream, certificate) = self.handshake(tls, stream).await?;
-        Ok((Box::pin(stream), Ends { local, certificate: Some(certificate) }))
+        let ends = self.ends(&stream, None)?;
+        Ok((Box::pin(stream), ends))
+    }
+
+    fn ends(
+        &self,
+        stream: &TcpStream,
+        certificate: Option<CertificateFingerprint>,
+    ) -> Result<Ends, ConnectError> {
+        let local = stream.local_addr().map_err(|error| self.dial_error(error))?;
+        Ok(Ends { local: Some(local.ip().to_canonical()), certificate })
     }
 
     async fn within<T>(&self, dialling: impl Future<Output = io::Result<T>>) -> Result<T, ConnectError> {
@@ -165,25 +227,42 @@ impl Dialer {
             .map_err(|error| self.dial_error(error))
     }
 
-    async fn handshake(
+    /// Sends our hello, and waits until the host's answer can be read.
+    async fn begin_handshake(
         &self,
         tls: &TlsConnector,
         stream: TcpStream,
-    ) -> Result<(SslStream<TcpStream>, CertificateFingerprint), ConnectError> {
-        let tls_error =
-            |source| ConnectError::Tls { endpoint: self.endpoint.clone(), source: Arc::new(source) };
-        let ssl = tls.session().map_err(|error| tls_error(TlsError::Library(error)))?;
-        let mut stream = SslStream::new(ssl, stream).map_err(|error| tls_error(TlsError::Library(error)))?;
-        let certificate = match timeout(self.deadline, Pin::new(&mut stream).connect()).await {
-            Ok(Ok(())) => tls.verify(stream.ssl()).map_err(tls_error)?,
-            Ok(Err(error)) => return Err(tls_error(tls.explain(stream.ssl(), error))),
-            Err(_) => {
-                return Err(ConnectError::HandshakeTimedOut {
-                    endpoint: self.endpoint.clone(),
-                    after: self.deadline,
-                });
-            }
-        };
-        Ok((stream, certificate))
+    ) -> Result<SslStream<TcpStream>, ConnectError> {
+        self.prepare(&stream)?;
+        let stream = tls.session().and_then(|ssl| SslStream::new(ssl, stream));
+        let mut stream = stream.map_err(|error| self.tls_error(TlsError::Library(error)))?;
+        match poll_fn(|context| Poll::Ready(Pin::new(&mut stream).poll_connect(context))).await {
+            Poll::Ready(ended) => ended.map_err(|error| self.tls_error(tls.explain(stream.ssl(), error)))?,
+            // The rest of the handshake reports a broken socket.
+            Poll::Pending => drop(self.handshake_step(stream.get_ref().readable()).await?),
+        }
+        Ok(stream)
+    }
+
+    async fn end_handshake(
+        &self,
+        tls: &TlsConnector,
+        mut stream: SslStream<TcpStream>,
+    ) -> Result<Connected, ConnectError> {
+        let ended = self.handshake_step(Pin::new(&mut stream).connect()).await?;
+        let verified =
+            ended.map_err(|error| tls.explain(stream.ssl(), error)).and_then(|()| tls.verify(stream.ssl()));
+        let ends = self.ends(stream.get_ref(), Some(verified.map_err(|error| self.tls_error(error))?))?;
+        Ok((Box::pin(stream), ends))
+    }
+
+    async fn handshake_step<T>(&self, step: impl Future<Output = T>) -> Result<T, ConnectError> {
+        let timed_out =
+            |_| ConnectError::HandshakeTimedOut { endpoint: self.endpoint.clone(), after: self.deadline };
+        timeout(self.deadline, step).await.map_err(timed_out)
+    }
+
+    fn tls_error(&self, error: TlsError) -> ConnectError {
+        ConnectError::Tls { endpoint: self.endpoint.clone(), source: Arc::new(error) }
     }
 }

@@ -23,7 +23,7 @@ use std::{sync::Arc, time::Duration};
 
 use asterism_model::{HostDiff, HostId, ObservedHost, Outcome, OvsdbEndpoint, RowUuid, Stamp};
 use tokio::{
-    sync::{mpsc, oneshot, watch},
+    sync::{Notify, mpsc, oneshot, watch},
     task::AbortHandle,
     time::Instant,
 };
@@ -55,6 +55,7 @@ pub struct HostSession {
     dialer: watch::Sender<Dialer>,
     meter: TrafficMeter,
     callback: Callback,
+    urgency: Arc<Notify>,
     call_deadline: Duration,
     task: AbortHandle,
 }
@@ -77,6 +78,8 @@ pub enum WaitingFor {
     RootRow,
     /// The answer to a claim or a transaction whose deadline has passed.
     LateAnswer,
+    /// The host accepts connections, and other hosts are read first.
+    Admission,
 }
 
 /// Why there is no session. The caller adds the host's name, which this crate does not know.
@@ -179,7 +182,8 @@ impl HostSession {
         let (dialer, newest_dialer) = watch::channel(dialer);
         let task =
             HostTask::new(host, newest_dialer, config.clone(), command_queue, state_sender, activity_sender);
-        let (meter, callback) = (task.meter.clone(), task.callback.clone());
+        let (meter, callback, urgency) =
+            (task.meter.clone(), task.callback.clone(), Arc::clone(&task.urgency));
         let task = tokio::spawn(task.run()).abort_handle();
         Ok(Self {
             host,
@@ -189,6 +193,7 @@ impl HostSession {
             dialer,
             meter,
             callback,
+            urgency,
             call_deadline: config.call_deadline,
             task,
         })
@@ -213,6 +218,13 @@ impl HostSession {
         self.state.clone()
     }
 
+    /// Unless the host has been read, it is read before those that nobody waits for.
+    pub fn hurry(&self) {
+        if self.state.borrow().picture().is_none() {
+            self.urgency.notify_one();
+        }
+    }
+
     pub fn callback(&self) -> &Callback {
         &self.callback
     }
@@ -227,7 +239,7 @@ impl HostSession {
     }
 
     /// Raises the host's fence to that of the stamp, unless the stored fence is greater or belongs to another
-    /// cluster. Writes nothing if the host already stores it. Answers within the call deadline.
+    /// cluster. Writes nothing if the host already stores it.
     pub async fn claim(&self, stamp: impl Into<Stamp>) -> Result<Claimed, ClaimError> {
         self.claim_database(None, stamp.into()).await
     }
@@ -250,7 +262,7 @@ impl HostSession {
     }
 
     /// Applies `diff` in one transaction that requires the stored fence, and writes the stamp. The host must
-    /// be claimed for the fence's epoch. Answers within the call deadline.
+    /// be claimed for the fence's epoch.
     pub async fn transact(&self, diff: HostDiff, stamp: impl Into<Stamp>) -> Transacted {
         self.transact_with(TunnelSecrets::new(), diff, stamp).await
     }

@@ -1,15 +1,16 @@
 //! The task behind a [`crate::HostSession`]: connects, serves, and connects again.
 //!
-//! The order is: connect, read the schema, start the monitor, and then [`crate::serving`] until the session
-//! ends for any reason. A random pause follows. Requests without a session are refused at once.
+//! The order is: connect, wait for [admission](crate::Admission), read the schema, start the monitor, and
+//! then [`crate::serving`] until the session ends for any reason. A random pause follows. Requests without a
+//! session are refused at once.
 
 use std::sync::Arc;
 
 use asterism_model::{HostId, Outcome, chain};
 use serde_json::json;
 use tokio::{
-    sync::{mpsc, watch},
-    time::{Instant, sleep},
+    sync::{Notify, mpsc, watch},
+    time::Instant,
 };
 use tracing::{Instrument, debug, info, info_span, warn};
 
@@ -17,7 +18,7 @@ use crate::{
     callback::Callback,
     config::SessionConfig,
     connection::Dialer,
-    host_session::{ClaimError, Command, SessionError, SessionState, Transacted},
+    host_session::{ClaimError, Command, SessionError, SessionState, Transacted, WaitingFor},
     monitor::Monitor,
     pictures::Pictures,
     rpc::RpcSession,
@@ -34,6 +35,7 @@ pub(crate) struct HostTask {
     commands: mpsc::Receiver<Command>,
     pictures: Pictures,
     pub meter: TrafficMeter,
+    pub urgency: Arc<Notify>,
     activity: watch::Sender<Option<Instant>>,
 }
 
@@ -57,6 +59,7 @@ impl HostTask {
             commands,
             pictures: Pictures::new(state, shown_target),
             meter: TrafficMeter::default(),
+            urgency: Arc::default(),
             activity,
         }
     }
@@ -73,10 +76,20 @@ impl HostTask {
         loop {
             self.pictures.connecting(failures + 1, last_error.clone());
             let began = Instant::now();
-            let connecting = connect(self.callback.clone(), self.config.clone(), self.activity.clone());
-            let error = match self.refusing(connecting).await? {
+            // The session would otherwise keep the room for this future.
+            let connecting = Box::pin(connect(
+                &self.callback,
+                &self.config,
+                &self.pictures,
+                &self.urgency,
+                self.activity.clone(),
+            ));
+            let error = match refusing(&mut self.commands, &self.pictures, connecting).await? {
                 Ok(link) => {
                     info!("connected");
+                    if failures > 1 {
+                        self.config.admission.announce_return();
+                    }
                     let serving = Serving::new(&self.config, link, &mut self.pictures, self.meter.clone());
                     let error = serving.run(&mut self.commands).await.ok_or(Dropped)?;
                     warn!(error = chain(&error), "session ended");
@@ -96,39 +109,44 @@ impl HostTask {
             failures = if began.elapsed() > self.config.backoff.longest { 1 } else { failures + 1 };
             last_error = Some(Arc::new(error));
             self.pictures.connecting(failures + 1, last_error.clone());
-            self.refusing(sleep(self.config.backoff.pause(failures, rand::random()))).await?;
+            let pause = self.config.admission.pause(self.config.backoff.pause(failures, rand::random()));
+            refusing(&mut self.commands, &self.pictures, pause).await?;
         }
     }
+}
 
-    /// Waits for `work`, and refuses all requests meanwhile.
-    async fn refusing<T>(&mut self, work: impl Future<Output = T>) -> Result<T, Dropped> {
-        let mut work = std::pin::pin!(work);
-        loop {
-            tokio::select! {
-                done = &mut work => return Ok(done),
-                command = self.commands.recv() => {
-                    command.ok_or(Dropped)?.refuse(&self.pictures.why_none());
-                }
-            }
+/// Waits for `work`, and refuses all requests meanwhile.
+async fn refusing<T>(
+    commands: &mut mpsc::Receiver<Command>,
+    pictures: &Pictures,
+    work: impl Future<Output = T>,
+) -> Result<T, Dropped> {
+    let mut work = std::pin::pin!(work);
+    loop {
+        tokio::select! {
+            done = &mut work => return Ok(done),
+            command = commands.recv() => command.ok_or(Dropped)?.refuse(&pictures.why_none()),
         }
     }
 }
 
 async fn connect(
-    callback: Callback,
-    config: SessionConfig,
+    callback: &Callback,
+    config: &SessionConfig,
+    pictures: &Pictures,
+    urgency: &Notify,
     activity: watch::Sender<Option<Instant>>,
 ) -> Result<Link, SessionError> {
     let dialer = callback.dialer.borrow().clone();
-    let (stream, ends) = dialer.dial_with_ends().await.map_err(|source| SessionError::Connect { source })?;
+    let dialling =
+        dialer.dial_in_turn(&config.admission, urgency, || pictures.waiting(WaitingFor::Admission));
+    let ((stream, ends), _reading) = dialling.await.map_err(|source| SessionError::Connect { source })?;
     callback.ends.send_replace(Some(ends));
     let (session, notifications) =
         RpcSession::start(stream, "OVSDB", config.liveness, config.limits, activity);
-    let schema = session
-        .call("get_schema", json!([DATABASE]), config.picture_deadline)
-        .await
-        .map_err(|source| SessionError::Fetch { source })?;
-    let schema = Schema::from_json(&schema).map_err(|source| SessionError::Schema { source })?;
+    let schema = session.call("get_schema", json!([DATABASE]), config.picture_deadline).await;
+    let schema = Schema::from_json(&schema.map_err(|source| SessionError::Fetch { source })?)
+        .map_err(|source| SessionError::Schema { source })?;
     let monitor = Monitor::start(&session, schema, config.picture_deadline)
         .await
         .map_err(|source| SessionError::Monitor { source })?;

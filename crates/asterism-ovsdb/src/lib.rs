@@ -15,6 +15,7 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+mod admission;
 mod callback;
 pub mod changes;
 mod check;
@@ -50,6 +51,7 @@ mod trunk;
 pub mod value;
 mod vlan_probe;
 
+pub use admission::Admission;
 pub use asterism_model::Backoff;
 pub use callback::Callback;
 pub use check::{CheckError, check};

@@ -83,7 +83,11 @@ impl TryFrom<Value> for Message {
 
 /// A request, as bytes for the wire.
 pub fn encode_request(id: u64, method: &str, params: &Value) -> Vec<u8> {
-    json!({ "id": id, "method": method, "params": params }).to_string().into_bytes()
+    // `json!` would copy all of the parameters first.
+    let mut bytes = format!(r#"{{"id":{id},"method":{},"params":"#, Value::from(method)).into_bytes();
+    serde_json::to_writer(&mut bytes, params).expect("a vector takes any value");
+    bytes.push(b'}');
+    bytes
 }
 
 /// A successful reply, as bytes for the wire.

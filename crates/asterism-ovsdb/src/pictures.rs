@@ -68,6 +68,7 @@ impl Pictures {
             SessionState::Waiting(WaitingFor::LateAnswer) => {
                 "an earlier transaction has no answer yet and may still be applied".to_owned()
             }
+            SessionState::Waiting(WaitingFor::Admission) => "it has not been read yet".to_owned(),
             SessionState::Connected { .. } => "busy".to_owned(),
         }
     }

@@ -16,9 +16,9 @@ use crate::{
 };
 
 /// A row: the monitored columns that are not empty. What was never set and what was emptied read alike, and
-/// are alike.
+/// are alike. They are sorted by name; a tree would take three times the memory.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Row(BTreeMap<&'static str, Datum>);
+pub struct Row(Vec<(&'static str, Datum)>);
 
 impl Row {
     /// A `string` column, or an optional one; empty if unset.
@@ -64,7 +64,7 @@ impl Row {
 
     /// All of a column that maps strings to strings.
     pub fn pairs(&self, column: &str) -> impl Iterator<Item = (&str, &str)> {
-        let map = match self.0.get(column) {
+        let map = match self.datum(column) {
             Some(Datum::Map(map)) => Some(map),
             Some(Datum::Set(_)) | None => None,
         };
@@ -76,11 +76,11 @@ impl Row {
         columns: &Columns,
         json: &Map<String, Value>,
     ) -> Result<Self, (&'static str, ValueError)> {
-        let mut row = Self::default();
+        let mut row = Self(Vec::with_capacity(json.len()));
         for (name, json) in json {
             // Columns that were not requested are ignored.
             let Some((&column, _)) = columns.get_key_value(name.as_str()) else { continue };
-            row.0.insert(column, Datum::from_json(json).map_err(|error| (column, error))?);
+            row.0.push((column, Datum::from_json(json).map_err(|error| (column, error))?));
         }
         Ok(row)
     }
@@ -88,25 +88,30 @@ impl Row {
     /// Removes empty columns. A single empty string is its column's default; in a set, it is a normal
     /// element.
     pub(crate) fn without_empty(mut self, columns: &Columns) -> Self {
-        self.0.retain(|column, datum| match (columns.get(column), datum) {
+        self.0.retain(|(column, datum)| match (columns.get(column), datum) {
             (_, Datum::Map(map)) => !map.is_empty(),
             (Some(ColumnKind::Several) | None, Datum::Set(set)) => !set.is_empty(),
             (Some(ColumnKind::Single), Datum::Set(set)) => set.iter().any(|atom| !is_default(atom)),
         });
+        self.0.sort_unstable_by_key(|(column, _)| *column);
+        self.0.shrink_to_fit();
         self
     }
 
     /// Applies a difference (ovsdb-server(7) 4.1.14).
     pub(crate) fn change(&mut self, columns: &Columns, difference: Self) {
         for (column, change) in difference.0 {
-            match (columns.get(column), self.0.get_mut(column)) {
-                (Some(ColumnKind::Several), Some(value)) => toggle(value, change),
-                (Some(ColumnKind::Single) | None, _) | (Some(ColumnKind::Several), None) => {
-                    self.0.insert(column, change);
-                }
+            match (columns.get(column), self.0.iter_mut().find(|(name, _)| *name == column)) {
+                (Some(ColumnKind::Several), Some((_, value))) => toggle(value, change),
+                (Some(ColumnKind::Single) | None, Some((_, value))) => *value = change,
+                (_, None) => self.0.push((column, change)),
             }
         }
         *self = take(self).without_empty(columns);
+    }
+
+    fn datum(&self, column: &str) -> Option<&Datum> {
+        self.0.iter().find(|(name, _)| *name == column).map(|(_, datum)| datum)
     }
 
     fn first(&self, column: &str) -> Option<&Atom> {
@@ -114,7 +119,7 @@ impl Row {
     }
 
     fn set(&self, column: &str) -> Option<&[Atom]> {
-        match self.0.get(column)? {
+        match self.datum(column)? {
             Datum::Set(set) => Some(set),
             Datum::Map(_) => None,
         }

@@ -16,12 +16,13 @@
 
 use std::{io, sync::Arc, time::Duration};
 
+use asterism_deadline::timeout;
 use serde_json::Value;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     sync::{mpsc, oneshot, watch},
     task::AbortHandle,
-    time::{Instant, timeout},
+    time::Instant,
 };
 
 use crate::{

@@ -4,8 +4,9 @@
 //! The task is the only owner of the socket. No branch of its loop blocks another: it keeps reading from a
 //! peer that does not read, and keeps writing while the consumer is slow.
 
-use std::{collections::BTreeMap, pin::pin, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
+use asterism_deadline::Deadline;
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf},
@@ -22,15 +23,13 @@ use crate::{
 /// Bytes that may wait for a peer that does not read.
 const OUTGOING_BYTES: usize = 1 << 20;
 /// How much is read at once.
-const CHUNK_BYTES: usize = 16 << 10;
+const CHUNK_BYTES: usize = 4 << 10;
 /// The id of our own probes; requests count from 1.
 const PROBE_ID: u64 = 0;
 /// How many round trips an answer may take. A packet that is lost twice needs about seven.
 const PROBE_ROUND_TRIPS: u32 = 10;
 /// A slower answer comes from a busy peer, not from a distant one.
 const LONGEST_ROUND_TRIP: Duration = Duration::from_millis(500);
-/// A timer that fires later than this shows that the task could not listen.
-const OWN_DELAY: Duration = Duration::from_millis(100);
 
 /// What the session's task owns.
 pub(crate) struct Task<S> {
@@ -40,10 +39,8 @@ pub(crate) struct Task<S> {
     liveness: Liveness,
     activity: watch::Sender<Option<Instant>>,
     last_heard: Instant,
-    /// When the unanswered probe was queued.
-    probed: Option<Instant>,
-    /// Whether its deadline has begun again, because this task was late itself.
-    is_probe_extended: bool,
+    /// That of the unanswered probe.
+    probed: Option<Deadline>,
     /// The id of the request whose answer is being timed, and when it was queued.
     timed: Option<(u64, Instant)>,
     /// The time of the fastest answer.
@@ -76,7 +73,6 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
             activity,
             last_heard: Instant::now(),
             probed: None,
-            is_probe_extended: false,
             timed: None,
             round_trip: None,
             outgoing: Vec::new(),
@@ -103,12 +99,14 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
             let holding = self.held.is_some();
             let may_read = !holding && self.outgoing.len() < OUTGOING_BYTES;
             let may_accept = self.pending.len() < MAX_PENDING && self.outgoing.len() < OUTGOING_BYTES;
-            let mut timer = pin!(sleep_until(self.next_check()));
+            let next_probe = self.last_heard + self.liveness.probe_interval;
             tokio::select! {
                 // The timer comes last: an answer that waits to be read is not late.
                 biased;
                 written = self.writer.write(&self.outgoing), if !self.outgoing.is_empty() => match written {
                     Ok(0) => return Err(RpcEnd::Closed),
+                    // The room for a large transaction is given back.
+                    Ok(length) if length == self.outgoing.len() => self.outgoing = Vec::new(),
                     Ok(length) => drop(self.outgoing.drain(..length)),
                     Err(error) => return Err(RpcEnd::Broken(error)),
                 },
@@ -132,7 +130,7 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
                     }
                     Err(error) => return Err(RpcEnd::Broken(error)),
                 },
-                () = &mut timer, if !holding => self.check_liveness()?,
+                () = next_check(&mut self.probed, next_probe), if !holding => self.check_liveness()?,
             }
         }
     }
@@ -208,29 +206,25 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
         self.liveness.probe_deadline.max(round_trip * PROBE_ROUND_TRIPS)
     }
 
-    fn next_check(&self) -> Instant {
-        match self.probed {
-            Some(probed) => probed + self.probe_deadline(),
-            None => self.last_heard + self.liveness.probe_interval,
-        }
-    }
-
     fn check_liveness(&mut self) -> Result<(), RpcEnd> {
         if self.probed.is_some() {
-            // After a pause of this process, timers can fire before the runtime has looked at the sockets.
-            if self.next_check().elapsed() > OWN_DELAY && !self.is_probe_extended {
-                (self.probed, self.is_probe_extended) = (Some(Instant::now()), true);
-                return Ok(());
-            }
             return Err(RpcEnd::Unanswered {
                 silence: self.liveness.probe_interval,
                 after: self.probe_deadline(),
             });
         }
         self.outgoing.extend(encode_request(PROBE_ID, "echo", &json!([])));
-        (self.probed, self.is_probe_extended) = (Some(Instant::now()), false);
+        self.probed = Some(Deadline::after(self.probe_deadline()));
         self.timed.get_or_insert((PROBE_ID, Instant::now()));
         Ok(())
+    }
+}
+
+/// Waits until a probe is due, or its answer is overdue. Cancel safe.
+async fn next_check(probed: &mut Option<Deadline>, next_probe: Instant) {
+    match probed {
+        Some(deadline) => deadline.passed().await,
+        None => sleep_until(next_probe).await,
     }
 }
 

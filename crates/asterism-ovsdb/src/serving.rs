@@ -3,10 +3,11 @@
 //! It ends when the connection does, when the copy of the rows becomes inconsistent, or when the handle is
 //! dropped. It never repeats a transaction. The caller decides this, since it sees the next picture.
 
+use asterism_deadline::{Deadline, Overdue};
 use asterism_model::{Outcome, StoredFence, chain};
 use tokio::{
     sync::mpsc,
-    time::{Instant, error::Elapsed, sleep_until, timeout_at},
+    time::{Instant, sleep_until},
 };
 
 use crate::{
@@ -57,6 +58,7 @@ struct Running {
     command: Command,
     transaction: Transaction,
     pending: PendingReply,
+    deadline: Deadline,
 }
 
 impl<'a> Serving<'a> {
@@ -97,7 +99,7 @@ impl<'a> Serving<'a> {
                     }
                 },
                 command = commands.recv(), if accept => {
-                    self.begin(command?);
+                    self.begin(command?).await;
                     Ok(())
                 }
                 Ok(()) = self.pictures.callback.changed() => {
@@ -108,10 +110,7 @@ impl<'a> Serving<'a> {
                     self.traffic.start(&self.link.session);
                     Ok(())
                 }
-                () = sleep_until(self.next_picture), if show => {
-                    self.show();
-                    Ok(())
-                }
+                () = sleep_until(self.next_picture), if show => self.show_in_turn().await,
             };
             if let Err(error) = step {
                 return Some(error);
@@ -129,6 +128,17 @@ impl<'a> Serving<'a> {
         Ok(())
     }
 
+    /// The updates that arrive while it waits go into the same picture.
+    async fn show_in_turn(&mut self) -> Result<(), SessionError> {
+        let _turn = self.config.admission.turn().await;
+        for _ in 0..self.link.notifications.len() {
+            let Ok(notification) = self.link.notifications.try_recv() else { break };
+            self.apply(&notification)?;
+        }
+        self.show();
+        Ok(())
+    }
+
     /// Shows the current rows as a picture.
     fn show(&mut self) {
         match observe(self.link.monitor.replica(), self.link.monitor.schema(), self.pictures.next()) {
@@ -139,13 +149,14 @@ impl<'a> Serving<'a> {
         self.next_picture = Instant::now() + self.config.picture_interval;
     }
 
-    fn begin(&mut self, command: Command) {
+    async fn begin(&mut self, command: Command) {
         if matches!(self.work, Work::Late(_)) {
             return command.refuse(&self.pictures.why_none());
         }
         if command.deadline() <= Instant::now() {
             return command.refuse("it was not sent within the deadline");
         }
+        let _turn = self.config.admission.turn().await;
         if self.stale {
             self.show();
         }
@@ -177,9 +188,12 @@ impl<'a> Serving<'a> {
         }
     }
 
-    fn send(&mut self, command: Command, transaction: Transaction) {
-        match self.link.session.send("transact", transaction.params()) {
-            Ok(pending) => self.work = Work::Running(Box::new(Running { command, transaction, pending })),
+    fn send(&mut self, command: Command, mut transaction: Transaction) {
+        let deadline = Deadline::after(self.config.call_deadline);
+        match self.link.session.send("transact", transaction.take_params()) {
+            Ok(pending) => {
+                self.work = Work::Running(Box::new(Running { command, transaction, pending, deadline }))
+            }
             Err(error) => command.refuse(&chain(&error)),
         }
     }
@@ -204,11 +218,12 @@ impl<'a> Serving<'a> {
                 None => return Err(self.ended().await),
             }
         }
-        let work = std::mem::replace(&mut self.work, Work::Idle);
         // The updates before an answer are shown before the answer is passed on. After a late answer there is
         // a new picture even if nothing changed, since it settles what was unknown.
-        self.show();
-        let Work::Running(running) = work else { return Ok(()) };
+        if self.stale || matches!(self.work, Work::Late(_)) {
+            self.show_in_turn().await?;
+        }
+        let Work::Running(running) = std::mem::replace(&mut self.work, Work::Idle) else { return Ok(()) };
         let verdict = match &reply.result {
             Ok(result) => running.transaction.verdict(result),
             Err(error) => Verdict::Failed(error.to_string()),
@@ -223,7 +238,9 @@ impl<'a> Serving<'a> {
             Verdict::FenceMismatch => match self.prepare(&command) {
                 // Another controller wrote the fence between our read and our claim. Ours may still be
                 // greater.
-                Ok(transaction) if matches!(command, Command::Claim { .. }) => {
+                Ok(transaction)
+                    if matches!(command, Command::Claim { .. }) && Instant::now() < command.deadline() =>
+                {
                     self.send(command, transaction);
                     return Ok(());
                 }
@@ -254,11 +271,10 @@ impl<'a> Serving<'a> {
     }
 }
 
-/// Waits for the reply to the request in progress; for ever if there is none. A reply that has arrived is in
-/// time, however late it is read. Cancel safe.
-async fn next_reply(work: &mut Work) -> Result<Result<Reply, crate::rpc::CallError>, Elapsed> {
+/// Waits for the reply to the request in progress; for ever if there is none. Cancel safe.
+async fn next_reply(work: &mut Work) -> Result<Result<Reply, crate::rpc::CallError>, Overdue> {
     match work {
-        Work::Running(running) => timeout_at(running.command.deadline(), running.pending.wait()).await,
+        Work::Running(running) => running.deadline.wait_for(running.pending.wait()).await,
         Work::Late(pending) => Ok(pending.wait().await),
         Work::Idle => std::future::pending().await,
     }

@@ -59,8 +59,13 @@ impl Transaction {
     /// The `params` of the `transact` request. It is answered once the host has it on its disk (RFC 7047
     /// §5.2.7): changes on other hosts rely on it.
     pub fn params(&self) -> Value {
+        self.clone().take_params()
+    }
+
+    /// The same without a copy. Afterwards it can only give the [`Self::verdict`].
+    pub(crate) fn take_params(&mut self) -> Value {
         let mut params = vec![json!(DATABASE)];
-        params.extend(self.operations.iter().cloned());
+        params.append(&mut self.operations);
         params.push(json!({ "op": "commit", "durable": true }));
         Value::Array(params)
     }
@@ -78,11 +83,11 @@ impl Transaction {
         if let Some((place, error, result)) = failed {
             return self.failure(place, error, result.get("details"));
         }
-        if results.len() != self.operations.len() + 1 || results.iter().any(|result| !result.is_object()) {
+        if results.len() != self.purposes.len() + 1 || results.iter().any(|result| !result.is_object()) {
             return Verdict::Unintelligible(format!(
                 "{} results for {} operations and their commit, and no error",
                 results.len(),
-                self.operations.len()
+                self.purposes.len()
             ));
         }
         Verdict::Committed
@@ -119,26 +124,38 @@ fn words(error: &Value, details: Option<&Value>) -> String {
 ///
 /// `timeout` 0 is what makes it refuse instead of standing in the server's queue.
 pub fn wait(table: Table, conditions: Value, row: Value) -> Value {
-    let columns: Vec<&String> = row.as_object().into_iter().flat_map(|row| row.keys()).collect();
-    json!({
-        "op": "wait", "timeout": 0, "table": table.name(), "where": conditions,
-        "columns": columns, "until": "==", "rows": [row],
-    })
+    let columns = row.as_object().into_iter().flat_map(|row| row.keys().cloned()).collect();
+    operation(
+        "wait",
+        table,
+        [
+            ("timeout", 0.into()),
+            ("where", conditions),
+            ("columns", columns),
+            ("until", "==".into()),
+            ("rows", vec![row].into()),
+        ],
+    )
 }
 
 /// A `mutate` of the rows of `table` that meet `conditions`.
 pub fn mutate(table: Table, conditions: Value, mutations: Value) -> Value {
-    json!({ "op": "mutate", "table": table.name(), "where": conditions, "mutations": mutations })
+    operation("mutate", table, [("where", conditions), ("mutations", mutations)])
 }
 
 /// An `update` of the rows of `table` that meet `conditions`.
 pub fn update(table: Table, conditions: Value, row: Value) -> Value {
-    json!({ "op": "update", "table": table.name(), "where": conditions, "row": row })
+    operation("update", table, [("where", conditions), ("row", row)])
 }
 
 /// An `insert` into `table`, to which later operations refer by `name`.
 pub fn insert(table: Table, name: &str, row: Value) -> Value {
-    json!({ "op": "insert", "table": table.name(), "uuid-name": name, "row": row })
+    operation("insert", table, [("uuid-name", name.into()), ("row", row)])
+}
+
+/// Unlike `json!`, it moves the members.
+fn operation<const N: usize>(name: &str, table: Table, members: [(&str, Value); N]) -> Value {
+    Value::from_iter([("op", name.into()), ("table", table.name().into())].into_iter().chain(members))
 }
 
 #[cfg(test)]

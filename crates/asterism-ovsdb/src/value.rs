@@ -8,6 +8,7 @@ use std::{
 };
 
 use asterism_model::RowUuid;
+use compact_str::CompactString;
 use serde_json::{Value, json};
 
 /// `<atom>`: what sets and maps are made of.
@@ -16,7 +17,7 @@ pub enum Atom {
     Integer(i64),
     Real(Real),
     Boolean(bool),
-    String(String),
+    String(CompactString),
     Uuid(RowUuid),
 }
 
@@ -51,7 +52,7 @@ impl Atom {
         let error = || ValueError::new("atom");
         match json {
             Value::Bool(boolean) => Ok(Self::Boolean(*boolean)),
-            Value::String(text) => Ok(Self::String(text.clone())),
+            Value::String(text) => Ok(Self::String(text.into())),
             Value::Number(number) => match number.as_i64() {
                 Some(integer) => Ok(Self::Integer(integer)),
                 None => number.as_f64().map(|real| Self::Real(Real(real))).ok_or_else(error),
@@ -133,8 +134,8 @@ pub fn uuid_json(uuid: RowUuid) -> Value {
 
 /// `["map", [[key, value], ...]]` of strings, in the order given.
 pub fn map_json<K: AsRef<str>, V: AsRef<str>>(pairs: impl IntoIterator<Item = (K, V)>) -> Value {
-    let pairs: Vec<_> = pairs.into_iter().map(|(key, value)| json!([key.as_ref(), value.as_ref()])).collect();
-    json!(["map", pairs])
+    let pairs = pairs.into_iter().map(|(key, value)| json!([key.as_ref(), value.as_ref()]));
+    Value::Array(vec!["map".into(), pairs.collect()])
 }
 
 impl PartialEq for Real {

@@ -53,7 +53,7 @@ impl<'a> Targets<'a> {
 
     /// See [`target`].
     pub fn host(&self, host: HostId) -> HostTarget {
-        let mut whole = self.part(host, self.members.state().networks_and_trunks());
+        let mut whole = self.part(host, self.members.state().networks_and_trunks_at(host));
         whole.bridges.extend(self.carriers(host));
         whole
     }

@@ -9,11 +9,11 @@ use std::{
     time::Duration,
 };
 
+use asterism_deadline::timeout;
 use asterism_model::{CertificateFingerprint, XapiAddress};
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::{Method, Request, StatusCode, header};
-use tokio::time::{Instant, timeout_at};
 
 use crate::connection::{ConnectError, Connection, Dialer, RequestError};
 
@@ -110,7 +110,7 @@ impl HttpClient {
             self.post_on(fresh, body).await
         };
         let timed_out = |_| HttpError::TimedOut { address: self.address().clone(), after: deadline };
-        timeout_at(Instant::now() + deadline, posting).await.map_err(timed_out)?
+        timeout(deadline, posting).await.map_err(timed_out)?
     }
 
     async fn post_on(&self, mut connection: Connection, body: Bytes) -> Result<Bytes, HttpError> {

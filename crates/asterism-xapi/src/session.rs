@@ -13,12 +13,10 @@ use std::{
     time::Duration,
 };
 
+use asterism_deadline::timeout;
 use asterism_model::{CertificateFingerprint, ObjectRef, XapiAddress, XapiUuid};
 use serde_json::{Value, json};
-use tokio::{
-    runtime::Handle,
-    time::{Instant, timeout},
-};
+use tokio::{runtime::Handle, time::Instant};
 
 use crate::{
     config::{Deadlines, XapiConfig},

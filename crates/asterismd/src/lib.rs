@@ -126,8 +126,10 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
     let counters = Counters::default();
     let traces = Traces::start(config.traces.as_ref(), config.node, &config.cluster)?;
     let flows = LeaderThreads::single("firewall").context("starting the thread for firewalls")?;
-    let threads = LeaderThreads::start().context("starting the leader's threads")?;
-    let leading = threads.spawn(leader::run(leader::Context {
+    let sessions = LeaderThreads::for_sessions().context("starting the threads for sessions")?;
+    let reports = LeaderThreads::single("reports").context("starting the thread for reports")?;
+    let thread = LeaderThreads::single("leader").context("starting the leader's thread")?;
+    let leading = thread.spawn(leader::run(leader::Context {
         node: config.node,
         replica: replica.clone(),
         sessions: config.sessions.clone(),
@@ -140,6 +142,8 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         stopped: stopped.clone(),
         credentials: watch_credentials.clone(),
         firewall: config.firewall,
+        session_threads: sessions.handle(),
+        report_thread: reports.handle(),
         openflow_thread: flows.handle(),
         record_dir: config.record_dir.clone(),
     }));

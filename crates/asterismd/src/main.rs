@@ -26,6 +26,9 @@ use asterismd::{
 use clap::{CommandFactory as _, Parser, Subcommand};
 use tokio::runtime::{Builder, Runtime};
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Run one controller of an Asterism cluster.
 ///
 /// Reads a TOML configuration and serves replicas and operators on one port. The leader configures the hosts.

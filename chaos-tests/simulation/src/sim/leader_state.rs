@@ -39,6 +39,7 @@ pub struct Leading {
     /// Sessions by pool.
     pub pools: BTreeMap<PoolId, u64>,
     is_state_due: bool,
+    is_in_batch: bool,
     wake_at: Option<Time>,
 }
 
@@ -100,6 +101,7 @@ impl World {
             sessions: BTreeMap::new(),
             pools: BTreeMap::new(),
             is_state_due: false,
+            is_in_batch: false,
             wake_at: None,
         }));
         self.carry_out(replica);
@@ -122,10 +124,21 @@ impl World {
     pub fn notify(&mut self, replica: usize, generation: u64, event: Event) {
         let now = self.tick();
         self.oracles.orders.on_event(generation, &event);
+        let is_collected = self.has_batches && !matches!(event, Event::Wake);
         let Some(leading) = self.leading(replica, generation) else { return };
+        let begins_batch = !std::mem::replace(&mut leading.is_in_batch, is_collected) && is_collected;
+        if begins_batch {
+            leading.reconciler.handle(Event::Batch { lag: Duration::ZERO }, now);
+        }
         leading.reconciler.handle(event, now);
         self.tally.count("events handled");
-        self.carry_out(replica);
+        if begins_batch {
+            let (delay, incarnation) =
+                (self.rng.consensus.micros(10, 10_000), self.replicas[replica].incarnation);
+            self.send(delay, replica, incarnation, Message::Notify { generation, event: Event::Wake });
+        } else if !is_collected {
+            self.carry_out(replica);
+        }
     }
 
     /// Schedules a state update for the replica's leader loop, if it leads.

@@ -61,6 +61,8 @@ pub struct World {
     /// Whether nearly each bridge gets a VM. Bridges without one can be deleted at any moment.
     pub has_many_vms: bool,
     pub has_firewalls: bool,
+    /// Whether leaders are busy, so that they get several events at once.
+    pub has_batches: bool,
     pub last_mac: Mac,
     /// The machine that owns each transport address.
     pub addresses: BTreeMap<IpAddr, usize>,
@@ -170,6 +172,7 @@ impl World {
             ageing,
             has_many_vms,
             has_firewalls: super::firewalls::stream(seed, 0, options).is_some(),
+            has_batches: seed > 1000 && seed.is_multiple_of(3),
             last_mac: 0,
             addresses: BTreeMap::new(),
             sides: Vec::new(),

@@ -296,6 +296,8 @@ impl World {
                     | Event::PoolRefusesAccount { .. }
                     | Event::PoolCalled { .. }
                     | Event::Paths(_)
+                    | Event::Queued { .. }
+                    | Event::Batch { .. }
                     | Event::Wake
                     | Event::Deposed) => event,
                 };
@@ -361,6 +363,8 @@ impl World {
             | Event::PoolCalled { .. }
             | Event::Paths(_)
             | Event::Proposed { .. }
+            | Event::Queued { .. }
+            | Event::Batch { .. }
             | Event::Wake
             | Event::Deposed => return,
         };

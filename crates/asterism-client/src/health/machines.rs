@@ -1,4 +1,4 @@
-//! Checks of the replicas' machines: disks, backups, clocks and certificates.
+//! Checks of the replicas' machines: load, disks, backups, clocks and certificates.
 
 use std::collections::BTreeSet;
 
@@ -21,6 +21,9 @@ const CLOCK_WARNING_MS: i64 = 500;
 /// At this offset, a certificate just issued on another machine may not be valid yet.
 const CLOCK_CRITICAL_MS: i64 = 60_000;
 
+/// A shorter backlog is usual after a large change, or after a change of leader.
+const OVERLOAD_SECONDS: u64 = 30;
+
 pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     let mut found: Vec<Symptom> = replicated_clock(cluster).into_iter().collect();
     let clocks = Clocks::of(cluster);
@@ -28,6 +31,7 @@ pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
         let Some(status) = replica.reachable() else { continue };
         let Some(vitals) = &status.vitals else { continue };
         let about = Object::Controller(replica.node);
+        found.extend(overload(&about, vitals));
         found.extend(disk(&about, vitals));
         found.extend(backups(&about, vitals));
         found.extend(clocks.examine(&about, replica));
@@ -39,6 +43,17 @@ pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
 
 fn risk(kind: Kind, about: &Object, what: String) -> Symptom {
     Symptom::new(kind, about.clone(), Harm::Risk, what)
+}
+
+fn overload(about: &Object, vitals: &v1::Vitals) -> Option<Symptom> {
+    let seconds = Some(vitals.backlog_seconds).filter(|seconds| *seconds >= OVERLOAD_SECONDS)?;
+    let what = format!(
+        "the leader is overloaded: it has been behind with its work for {seconds} s, so repairs are slower"
+    );
+    Some(
+        risk(Kind::LeaderOverloaded, about, what)
+            .remedy("give the controllers more CPU time; SIZING: An overloaded leader"),
+    )
 }
 
 fn disk(about: &Object, vitals: &v1::Vitals) -> Option<Symptom> {

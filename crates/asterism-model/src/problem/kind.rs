@@ -143,6 +143,7 @@ kinds! {
     BackupOverdue: Backups;
     CannotLead: Hosts;
     LeaderCutOff: Hosts;
+    LeaderOverloaded: Hosts;
     PlainTcp: Hosts;
     MaintenanceForgotten: Hosts;
     AccountRefused: Pools;

@@ -22,7 +22,7 @@ impl Targets<'_> {
         let Some(host) = self.members().get(host) else { return BTreeMap::new() };
         // Two hosts have several carriers if their networks use different transports.
         let mut ways: BTreeMap<(Encapsulation, HostId), BTreeSet<_>> = BTreeMap::new();
-        for network in state.tunnel_owners().filter(|it| it.is_encrypted && it.spans(host)) {
+        for network in state.tunnel_owners_at(host.id).filter(|it| it.is_encrypted && it.spans(host)) {
             for peer in self.members().of_network(network).filter(|peer| peer.id != host.id) {
                 if let (Some(near), Some(far)) = (network.transport_of(host), network.transport_of(peer)) {
                     let addresses = (near.address, far.address);

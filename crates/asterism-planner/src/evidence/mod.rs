@@ -4,7 +4,10 @@
 //! report of an XCP-ng pool, and whether the leader itself is cut off. The reconciler's lanes fill it in from
 //! complete pictures. It is neither replicated nor stored.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use asterism_model::{BfdState, HostId, NetworkId, Vni};
 
@@ -89,6 +92,12 @@ impl Evidence {
         self.paths_between(one, other).filter_map(up).max().filter(|_| self.lost_since(one, other).is_none())
     }
 
+    /// The hosts to which a host that answers has a tunnel that is up.
+    pub(crate) fn reached(&self) -> BTreeSet<HostId> {
+        let paths = self.hosts.values().filter(|seen| seen.answers()).flat_map(|seen| &seen.paths);
+        paths.filter(|(_, path)| matches!(path, Path::Up { .. })).map(|(peer, _)| *peer).collect()
+    }
+
     fn paths_between(&self, one: HostId, other: HostId) -> impl Iterator<Item = Path> {
         let end = |near: HostId, far: HostId| {
             let near = self.hosts.get(&near).filter(|near| near.answers())?;
@@ -102,6 +111,8 @@ impl Evidence {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostEvidence {
     pub session: SessionEvidence,
+    /// It accepts connections, and the leader has yet to read it. Its silence proves nothing.
+    pub is_queued: bool,
     /// The summary of its [`TunnelTable`] for each peer. Used only while the session is up.
     pub paths: BTreeMap<HostId, Path>,
     /// When the carriers of this host last changed. Its IPsec daemon then has to negotiate with its peers.
@@ -128,6 +139,7 @@ impl HostEvidence {
     pub fn new(session: SessionEvidence) -> Self {
         Self {
             session,
+            is_queued: false,
             paths: BTreeMap::new(),
             agreeing_since: None,
             rebuilt_at: None,

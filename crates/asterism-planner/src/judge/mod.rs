@@ -12,7 +12,10 @@
 
 mod verdicts;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cell::OnceCell,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use asterism_model::{HostId, NetworkState, PoolId, PoolLink};
 
@@ -35,6 +38,7 @@ pub fn judge(state: &NetworkState, evidence: &Evidence, timeouts: &HealthTimeout
         stale: BTreeSet::new(),
         unreachable: BTreeSet::new(),
         joined: BTreeSet::new(),
+        oldest_sessions: OnceCell::new(),
         lost_across: Vec::new(),
         judge_again: BTreeSet::new(),
     };
@@ -86,6 +90,8 @@ struct Judge<'a> {
     stale: BTreeSet<HostId>,
     unreachable: BTreeSet<PoolId>,
     joined: BTreeSet<PoolLink>,
+    /// Of each pool that has any.
+    oldest_sessions: OnceCell<BTreeMap<PoolId, Tick>>,
     /// The lost paths between pools.
     lost_across: Vec<(PoolLink, [HostId; 2], Tick)>,
     judge_again: BTreeSet<Tick>,
@@ -263,10 +269,12 @@ impl Judge<'_> {
 
     fn verdict(&mut self, host: HostId, seen: &HostEvidence) -> Verdict {
         let reports = self.reports.get(&host).copied().unwrap_or_default();
-        let verdict = if seen.answers() && self.stale.contains(&host) {
+        let verdict = if seen.is_queued {
+            Verdict::Doubtful("the leader has yet to read it".into())
+        } else if seen.answers() && self.stale.contains(&host) {
             self.weigh_stale(seen, reports)
         } else {
-            self.weigh(seen, reports)
+            self.weigh(host, seen, reports)
         };
         let is_unreachable = verdict.has_failed() && !seen.is_down_in_pool && self.is_unreachable(host);
         let verdict = if is_unreachable { Verdict::Unreachable } else { verdict };
@@ -291,7 +299,7 @@ impl Judge<'_> {
         }
     }
 
-    fn weigh(&mut self, seen: &HostEvidence, reports: TunnelReports) -> Verdict {
+    fn weigh(&mut self, host: HostId, seen: &HostEvidence, reports: TunnelReports) -> Verdict {
         let TunnelReports { up_since, lost, lost_since, agreeing_since, last_peer, pending_since, .. } =
             reports;
         let timeouts = *self.timeouts;
@@ -316,7 +324,7 @@ impl Judge<'_> {
                 format!("no OVSDB session ({why}), and its tunnels are down"),
             ),
             SessionEvidence::Down { since, why } | SessionEvidence::Awaited { since, why } => self.dead_from(
-                *since + timeouts.silence,
+                self.reachable_since(host).max(*since) + timeouts.silence,
                 format!("no OVSDB session ({why}), and no other host reports on it"),
             ),
             SessionEvidence::Up { since } if up_since.is_some() || lost == 0 => {
@@ -339,6 +347,24 @@ impl Judge<'_> {
                 }
             }
         }
+    }
+
+    /// Since when the leader has reached the host's pool, or else any pool. Hosts that were away together
+    /// return in any order, so the first one must not get the roles of all others.
+    fn reachable_since(&self, host: HostId) -> Tick {
+        let oldest = self.oldest_sessions.get_or_init(|| {
+            let mut oldest = BTreeMap::new();
+            for (host, seen) in &self.evidence.hosts {
+                if let (&SessionEvidence::Up { since }, Some(pool)) =
+                    (&seen.session, self.state.pool_of(*host))
+                {
+                    oldest.entry(pool).and_modify(|it| *it = since.min(*it)).or_insert(since);
+                }
+            }
+            oldest
+        });
+        let of_pool = self.state.pool_of(host).and_then(|pool| oldest.get(&pool));
+        of_pool.or_else(|| oldest.values().min()).copied().unwrap_or_default()
     }
 
     fn dead_from(&mut self, at: Tick, why: String) -> Verdict {

@@ -28,6 +28,11 @@ const FULL_FRAMES: u32 = 10;
 const CLOSE_BURSTS: usize = 4;
 /// The closely watched paths of one host. They leave a third of its slots to the others.
 const MOST_CLOSE: usize = 4;
+/// Beyond this number of paths, the leader saves its CPU time: those without trouble take turns.
+const MANY_PATHS: usize = 256;
+/// A host then tests one in so many of its paths in a round, and at least so many. So each round has
+/// packets from each center.
+const SAMPLING: usize = 4;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Round {
@@ -93,6 +98,19 @@ impl Direction {
     }
 }
 
+/// How many more paths without trouble each host may test in this round.
+struct Shares(BTreeMap<HostId, usize>);
+
+impl Shares {
+    fn take(&mut self, pair: &Pair) -> bool {
+        let has_room = pair.iter().all(|end| self.0[&end.host] > 0);
+        for end in pair.iter().filter(|_| has_room) {
+            self.0.entry(end.host).and_modify(|left| *left -= 1);
+        }
+        has_room
+    }
+}
+
 impl PathTable {
     /// Whether the next regular round should come early.
     pub(crate) fn is_troubled(&self) -> bool {
@@ -108,6 +126,10 @@ impl PathTable {
                 && pair.iter().all(|end| self.is_ready(end.host))
         }));
         due.sort_by_key(|(pair, path)| (!close.contains(*pair), path.asked_at.is_none(), path.tested_at));
+        if self.paths.len() > MANY_PATHS {
+            let mut shares = self.shares();
+            due.retain(|(pair, path)| close.contains(*pair) || path.asked_at.is_some() || shares.take(pair));
+        }
         let mut slots = Slots::default();
         let tests = due.into_iter().filter_map(|(pair @ &[one, other], path)| {
             let owner = state.network_or_trunk(path.network)?;
@@ -128,6 +150,12 @@ impl PathTable {
         let traffic_of =
             troubled.flat_map(|(pair, _)| pair.map(|end| end.host)).chain(self.slowed.keys().copied());
         Round { began: now, tests: tests.collect(), traffic_of: traffic_of.collect() }
+    }
+
+    fn shares(&self) -> Shares {
+        let mut paths: BTreeMap<HostId, usize> = BTreeMap::new();
+        self.paths.keys().flatten().for_each(|end| *paths.entry(end.host).or_default() += 1);
+        Shares(paths.into_iter().map(|(host, paths)| (host, (paths / SAMPLING).max(SAMPLING))).collect())
     }
 
     /// The troubled paths, and the witnesses that they need. Forgets the witnesses that nobody needs.

@@ -2,7 +2,7 @@
 
 use std::{cell::LazyCell, sync::Arc};
 
-use asterism_model::{NetworkState, PrivateNetwork};
+use asterism_model::{HostId, NetworkState, PrivateNetwork};
 
 use super::{
     Reconciler,
@@ -35,12 +35,12 @@ impl Reconciler {
         let state = &*context.state;
         let targets = LazyCell::new(|| context.targets());
         while let Some((host, mut scope)) =
-            lanes.take_due(|host, lane| planning.needs_tunnels_of(state, host, lane))
+            lanes.take_due(now, |host, lane| planning.needs_tunnels_of(state, host, lane))
         {
             let Some(picture) = lanes.get(host).and_then(|lane| lane.picture().cloned()) else { continue };
 
             // What the host may have now.
-            let mut target = targets.part(host, networks(state, &scope).into_iter());
+            let mut target = targets.part(host, networks(state, host, &scope).into_iter());
             let leaving = keep_used(lanes, &targets, &picture, &mut target);
             let mut withheld = withholding.withhold(lanes, host, &mut target);
             let orders = bonds.orders(&picture, &target, &leaving);
@@ -69,7 +69,7 @@ impl Reconciler {
             let postponed = Postponed { withheld, leaving, readdressing, steered };
             let is_news = lane.record_comparison(&scope, postponed, found.conflicts, now);
             if is_news || found.diff.is_empty() && planning.waits_for_links() {
-                planning.schedule(now + context.settings.plan_delay);
+                planning.schedule_for(context, host, now);
             }
             lane.set_agenda(found.scope);
             if found.diff.is_empty() {
@@ -91,9 +91,9 @@ impl Reconciler {
     }
 }
 
-fn networks<'a>(state: &'a NetworkState, scope: &Scope) -> Vec<&'a PrivateNetwork> {
+fn networks<'a>(state: &'a NetworkState, host: HostId, scope: &Scope) -> Vec<&'a PrivateNetwork> {
     match scope {
-        Scope::All => state.networks_and_trunks().collect(),
+        Scope::All => state.networks_and_trunks_at(host).collect(),
         Scope::Networks(ids) => ids.iter().filter_map(|id| state.network_or_trunk(*id)).collect(),
     }
 }

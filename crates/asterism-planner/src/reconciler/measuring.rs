@@ -208,7 +208,7 @@ impl Measuring {
 
 fn tunnel_kinds(state: &NetworkState, host: HostId) -> BTreeSet<TunnelKind> {
     let Some(host) = state.hosts().get(&host) else { return BTreeSet::new() };
-    let owners = state.tunnel_owners().filter(|it| it.spans(host) && !it.is_releasing());
+    let owners = state.tunnel_owners_at(host.id).filter(|it| it.spans(host) && !it.is_releasing());
     owners
         .filter_map(|it| {
             Some(TunnelKind::of(

@@ -11,6 +11,7 @@
 //! |---|---|
 //! | `base` | events and actions, the replicated state, proposals |
 //! | `hosts` | a lane for each host: session, picture, fence, one transaction at a time |
+//! | `rollout` | new networks for a few hosts at a time |
 //! | `measuring` | test packets between hosts |
 //! | `planning` | when to plan, and with which evidence |
 //! | `overload` | slower BFD for a switch that does not keep up, or a link that loses packets |
@@ -40,6 +41,7 @@ mod planning;
 mod pools;
 mod readdressing;
 mod removal;
+mod rollout;
 mod status;
 
 use std::{collections::BTreeSet, sync::Arc};
@@ -58,6 +60,7 @@ use self::{
     planning::Planning,
     pools::Pools,
     removal::Removal,
+    rollout::Rollout,
 };
 use crate::{Picture, Settings, Tick, evidence::Arrival, gateway::missing_bindings, timing};
 
@@ -77,7 +80,12 @@ pub struct Reconciler {
     measuring: Measuring,
     overload: Overload,
     planning: Planning,
+    rollout: Rollout,
     outbox: Outbox,
+    /// Whether a [batch](Event::Batch) has begun and not ended.
+    is_in_batch: bool,
+    /// No deadline is earlier than this.
+    next_look: Tick,
 }
 
 impl Reconciler {
@@ -101,7 +109,10 @@ impl Reconciler {
             measuring: Measuring::default(),
             overload: Overload::default(),
             planning: Planning::default(),
+            rollout: Rollout::default(),
             outbox: Outbox::default(),
+            is_in_batch: false,
+            next_look: now,
         };
         reconciler.handle(Event::State(state), now);
         reconciler
@@ -116,6 +127,7 @@ impl Reconciler {
             Event::State(state) => self.take_state(state, now),
             Event::Picture { host, picture } => self.take_picture(host, picture, now),
             Event::SessionLost { host, why } => self.lose_session(host, why, now),
+            Event::Queued { host } => self.lanes.get_mut(host).into_iter().for_each(Lane::mark_queued),
             Event::Claimed { host, fence, outcome } => self.take_claim(host, fence, outcome, now),
             Event::Transacted { host, fence, outcome } => self.take_outcome(host, fence, outcome, now),
             Event::PoolPicture { pool, inventory, picture } => {
@@ -130,13 +142,20 @@ impl Reconciler {
             }
             Event::Proposed { operation, outcome } => self.take_proposal(&operation, outcome, now),
             Event::Paths(news) => self.measuring.take_news(news, now),
-            Event::Wake => {}
+            Event::Batch { lag } => (self.is_in_batch, self.context.lag) = (true, lag),
+            Event::Wake => self.is_in_batch = false,
             Event::Deposed => self.outbox.close(),
         }
-        if self.outbox.is_closed() {
-            return;
+        if !self.is_in_batch && !self.outbox.is_closed() {
+            self.decide(now);
         }
+    }
+
+    /// Looks at all hosts, so a busy leader does this once for many events.
+    fn decide(&mut self, now: Tick) {
+        self.next_look = self.context.next_look(now);
         self.expire(now);
+        self.rollout.step(&self.context, &mut self.lanes, now);
         self.flushes.step(&self.context, &mut self.lanes, now);
         let learned = self.measuring.step(&self.context, &mut self.outbox, now);
         if learned == Learned::Health || learned == Learned::Results && self.planning.waits_for_links() {
@@ -176,8 +195,10 @@ impl Reconciler {
             .chain(self.outbox.proposals.deadlines())
             .chain(steering)
             .chain(self.measuring.deadline())
+            .chain(self.rollout.deadline(&self.lanes))
             .chain(others)
             .min()
+            .map(|(at, what)| (at.max(self.next_look), what))
     }
 
     /// What the parts wait for. Lanes and the plan have their own status.
@@ -214,7 +235,7 @@ impl Reconciler {
         };
         missing_bindings(&context.state, &rows).into_iter().for_each(|it| outbox.report(context, it, now));
         let removal = Removal { state: &context.state, lanes, duplicates, pools };
-        removal.due(now).for_each(|host| outbox.propose_end(context, host, now));
+        removal.due(context.heard(now)).for_each(|host| outbox.propose_end(context, host, now));
         for network in removal.released() {
             outbox.report(
                 context,
@@ -244,11 +265,15 @@ impl Reconciler {
         self.overload.follow_state(&before, &context.state, now);
         outbox.proposals.drop_reports(&context.state);
         bonds.steering.reconsider_moves(now);
+        let growing = rollout::growing_pools(&before, &context.state);
         for (host, scope) in affected {
             if lanes.answers(host) {
                 bonds.steering.reconsider(context, host, &scope, now);
             }
-            lanes.invalidate(Stale::Networks(host, scope));
+            match context.state.pool_of(host).is_some_and(|pool| growing.contains(&pool)) {
+                true => self.rollout.enqueue(lanes, host, scope),
+                false => lanes.invalidate(Stale::Networks(host, scope)),
+            }
         }
         pools.invalidate();
         let has_new_keys = before.tunnel_secret() != context.state.tunnel_secret();
@@ -333,7 +358,9 @@ impl Reconciler {
     }
 
     fn lose_session(&mut self, host: HostId, why: String, now: Tick) {
-        if self.lanes.get_mut(host).is_some_and(|lane| lane.lose_session(why, now)) {
+        let Some(lane) = self.lanes.get_mut(host) else { return };
+        let was_queued = lane.evidence().is_queued;
+        if lane.lose_session(why, now) || was_queued {
             self.lose_host(host, now);
         }
     }
@@ -388,24 +415,28 @@ impl Reconciler {
 
     /// Ends everything that has waited too long.
     fn expire(&mut self, now: Tick) {
+        let heard = self.context.heard(now);
+        let is_over = |phase: &Phase| {
+            phase.deadline().is_some_and(|(at, _)| at <= if phase.is_under_way() { heard } else { now })
+        };
         let due: Vec<HostId> = self
             .lanes
             .iter()
             .filter(|(host, lane)| self.expires(**host, lane))
-            .filter(|(_, lane)| lane.phase().deadline().is_some_and(|(at, _)| at <= now))
+            .filter(|(_, lane)| is_over(lane.phase()))
             .map(|(host, _)| *host)
             .collect();
         for host in due {
             self.expire_lane(host, now);
         }
         // The same picture means something else when an assumption has ended.
-        let ended = self.lanes.assumptions().filter(|wait| wait.until <= Some(now));
+        let ended = self.lanes.assumptions().filter(|wait| wait.until <= Some(heard));
         for host in BTreeSet::from_iter(ended.filter_map(|wait| wait.host)) {
             let Some(picture) = self.lanes.picture(host) else { continue };
             self.take_picture(host, Arc::clone(picture.shown()), now);
         }
         self.expire_proposals(now);
-        self.pools.expire(&self.context.settings, now);
+        self.pools.expire(&self.context.settings, heard);
     }
 
     /// Whether the end of the lane's phase has an effect. While nothing may be written there are no claims,

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     Evidence, Finding, Plan, Tick, paths::PathTable, plan::plan, scope::Scope,
-    succession::inheritable_networks,
+    succession::inheritable_networks, timing,
 };
 
 #[derive(Default)]
@@ -22,7 +22,9 @@ pub struct Planning {
     changed_at: BTreeMap<NetworkId, Tick>,
     /// When to plan next.
     plan_at: Option<Tick>,
-    /// Whether something has changed since the last plan.
+    /// The hosts that have had news since the last plan.
+    unplanned_hosts: BTreeSet<HostId>,
+    /// Whether anything else has changed since then.
     has_unplanned_news: bool,
     /// The last plan, for `explain` and `verify`.
     plan: Option<Plan>,
@@ -33,7 +35,7 @@ pub struct Planning {
 impl Planning {
     pub fn observe(&mut self, context: &Context, seen: Seen<'_>) {
         if seen.has_new_evidence || self.waits_for_links() {
-            self.schedule(seen.now + context.settings.plan_delay);
+            self.schedule_for(context, seen.host, seen.now);
         }
     }
 
@@ -62,7 +64,7 @@ impl Planning {
         self.findings().iter().any(Finding::waits_for_links)
     }
 
-    /// Whether the last plan has considered this state and all evidence.
+    /// Whether the last plan has considered this state, and all evidence but that of [`Self::unplanned_hosts`].
     pub fn is_current(&self, state: &NetworkState) -> bool {
         !self.has_unplanned_news && self.plan.as_ref().is_some_and(|plan| plan.based_on == state.revision())
     }
@@ -70,6 +72,21 @@ impl Planning {
     /// There is news that no plan has considered yet.
     pub fn schedule(&mut self, at: Tick) {
         self.has_unplanned_news = true;
+        self.plan_by(at);
+    }
+
+    /// The same for the news of one host, which often come with those of others.
+    pub fn schedule_for(&mut self, context: &Context, host: HostId, now: Tick) {
+        let hosts = u32::try_from(context.state.hosts().len()).unwrap_or(u32::MAX);
+        self.unplanned_hosts.insert(host);
+        self.plan_by(now + context.settings.plan_delay.max(timing::PLAN_DELAY_PER_HOST * hosts));
+    }
+
+    pub fn unplanned_hosts(&self) -> &BTreeSet<HostId> {
+        &self.unplanned_hosts
+    }
+
+    fn plan_by(&mut self, at: Tick) {
         self.plan_at = Some(self.plan_at.map_or(at, |planned| planned.min(at)));
     }
 
@@ -98,7 +115,7 @@ impl Planning {
             return false;
         }
         let evidence = self.evidence(lanes, measured);
-        let plan = plan(&context.state, &evidence, &context.settings.timeouts, now);
+        let plan = plan(&context.state, &evidence, &context.settings.timeouts, context.heard(now));
         for (host, lane) in lanes.iter_mut() {
             lane.judged(plan.dead.get(host), now);
         }
@@ -107,7 +124,8 @@ impl Planning {
                 lane.cut_off(now);
             }
         }
-        self.plan_at = plan.plan_again;
+        self.plan_at = plan.plan_again.map(|at| at.max(context.next_look(now)));
+        self.unplanned_hosts.clear();
         self.has_unplanned_news = false;
         if !plan.changes.is_empty() && !context.is_held() {
             outbox.proposals.propose_topology(plan.based_on, &context.settings, now);
@@ -145,10 +163,10 @@ impl Planning {
 /// The networks in which the host does not have everything yet that it can have.
 fn unsettled(lanes: &Lanes, lane: &Lane) -> Scope {
     let mut scope = match &lane.phase() {
-        Phase::Ready { .. } => lane.agenda().clone(),
+        Phase::Ready { .. } => lane.agenda(),
         Phase::InFlight { .. } | Phase::Looking { .. } => {
             let mut scope = Scope::Networks(lane.holding().sent().keys().copied().collect());
-            scope.extend(lane.agenda().clone());
+            scope.extend(lane.agenda());
             scope
         }
         Phase::Unclaimed { .. } | Phase::Claiming { .. } | Phase::BackingOff { .. } => Scope::All,

@@ -1,6 +1,9 @@
 //! What operators can ask a running reconciler.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use asterism_model::{HostId, PoolId, StateVersion};
 
@@ -84,12 +87,20 @@ impl Reconciler {
             | Phase::Looking { .. }
             | Phase::BackingOff { .. } => false,
         };
-        self.is_planned() && self.lanes.values().all(at_rest)
+        self.unplanned_hosts().is_some_and(BTreeSet::is_empty) && self.lanes.values().all(at_rest)
     }
 
-    /// Whether the current state has been planned, and the plan is committed.
-    pub fn is_planned(&self) -> bool {
-        !self.outbox.proposals.awaits_topology() && self.planning.is_current(&self.context.state)
+    /// The hosts with news that no plan has considered. `None` until the current state has been planned, and
+    /// the plan is committed.
+    pub fn unplanned_hosts(&self) -> Option<&BTreeSet<HostId>> {
+        let is_planned =
+            !self.outbox.proposals.awaits_topology() && self.planning.is_current(&self.context.state);
+        is_planned.then(|| self.planning.unplanned_hosts())
+    }
+
+    /// Whether hosts wait for their turn to get new networks.
+    pub fn has_queue(&self) -> bool {
+        self.rollout.has_queue()
     }
 
     /// Whether the lane is settled, except for what waits for hosts that do not answer.

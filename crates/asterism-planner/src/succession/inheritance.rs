@@ -39,10 +39,9 @@ impl Succession<'_> {
             return Ok(None);
         }
         let awaited = hosts().filter(|host| host.is_eligible()).filter_map(|host| {
-            let SessionEvidence::Awaited { since, .. } = evidence.hosts.get(&host.id)?.session else {
-                return None;
-            };
-            Some(since + self.election.timeouts.contact)
+            let seen = evidence.hosts.get(&host.id)?;
+            let SessionEvidence::Awaited { since, .. } = seen.session else { return None };
+            Some(if seen.is_queued { self.election.now } else { since } + self.election.timeouts.contact)
         });
         if let Some(until) = awaited.filter(|until| *until > self.election.now).max() {
             return Err(until);

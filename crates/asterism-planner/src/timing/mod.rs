@@ -86,6 +86,15 @@ pub const FLAPPING_OVER: Duration = secs(30);
 /// After this time, a host or a link whose BFD was relaxed tries the next faster step. Each try doubles it.
 pub const BFD_RETRY: Duration = secs(180);
 
+// A busy leader.
+
+/// How often a leader that lags looks whether it has caught up with a deadline.
+pub const CATCHING_UP: Duration = ms(50);
+/// After this time, a slow host no longer keeps others from getting new networks.
+pub const ROLLOUT_TURN: Duration = secs(1);
+/// A plan reads all hosts. So news is collected for at least this time for each of them.
+pub const PLAN_DELAY_PER_HOST: Duration = Duration::from_micros(50);
+
 // Test packets.
 
 /// The time from one round of tests to the next.

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use asterism_model::{
-    Name, NetworkId, NetworkState, PrivateNetwork,
+    HostId, Name, NetworkId, NetworkState, PrivateNetwork,
     trunk::{and_others, is_trunk},
 };
 
@@ -59,9 +59,9 @@ impl<'a> Checked<'a> {
         checked
     }
 
-    /// The networks and their trunks.
-    pub fn with_bridges(&self) -> impl Iterator<Item = &'a PrivateNetwork> {
-        self.networks.iter().copied().chain(self.trunks.values().map(|it| it.trunk))
+    /// The networks and their trunks, as far as they are in the host's pool.
+    pub fn with_bridges(&self, host: HostId) -> impl Iterator<Item = &'a PrivateNetwork> {
+        self.state.networks_and_trunks_at(host).filter(|it| self.scope.contains(it.id))
     }
 
     /// The name for an owner of tunnels in a command.

@@ -171,12 +171,13 @@ impl Inspector<'_> {
         }
     }
 
-    /// Since when a host wants a port that it does not have: since the network's choices changed, or the host
-    /// came.
+    /// Since when a host wants a port that it does not have: since the network's choices changed, the host
+    /// came, or it had its turn.
     fn is_to_be_made_since(&self, network: &PrivateNetwork, host: HostId) -> Option<Tick> {
         let evidence = self.view.evidence;
         let is_wanted = evidence.unsettled.get(&host).is_some_and(|scope| scope.contains(network.id));
-        let came = self.session_since(host)?;
+        let admitted = self.lane(host)?.admitted_at.unwrap_or(self.view.now);
+        let came = self.session_since(host)?.max(admitted);
         let changed = evidence.changed_at.get(&network.id).copied();
         let since = changed.map_or(came, |changed| changed.max(came));
         (is_wanted && self.is_worked_on(host)).then_some(since)

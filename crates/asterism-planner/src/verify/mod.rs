@@ -4,7 +4,10 @@
 //! It considers all evidence together. A host that does not answer is broken only if no peer's BFD reports it
 //! as up. Rows that differ are drift only if no change is in progress. A new tunnel is coming up, not down.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cell::OnceCell,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use asterism_model::{
     Encapsulation, Host, HostId, Mode, NetworkId, NetworkState, OvsVersion, PrivateNetwork, Qinq, Resilience,
@@ -64,6 +67,7 @@ fn verify_within(state: &NetworkState, view: View<'_>, scope: &Scope) -> Verific
         targets: &targets,
         scope: &checked.scope,
         checked: &checked,
+        reached: OnceCell::new(),
         found: Verification::default(),
     };
     inspector.found.networks = checked.networks.len();
@@ -92,6 +96,8 @@ struct Inspector<'a> {
     targets: &'a Targets<'a>,
     scope: &'a Scope,
     checked: &'a Checked<'a>,
+    /// See [`Evidence::reached`].
+    reached: OnceCell<BTreeSet<HostId>>,
     found: Verification,
 }
 
@@ -135,8 +141,8 @@ impl Inspector<'_> {
             return self.report(Severity::ComingUp, Kind::Unreachable, Place::host(id), text);
         }
         if !self.view.evidence.answers(id) {
-            let mut others = self.view.evidence.hosts.keys();
-            let (severity, word) = if others.any(|other| self.view.evidence.is_joined(id, *other)) {
+            let (severity, word) = if self.reached.get_or_init(|| self.view.evidence.reached()).contains(&id)
+            {
                 (Severity::Degraded, "; its tunnels are up")
             } else {
                 (Severity::Broken, ", and no tunnel to it is up")
@@ -228,7 +234,7 @@ impl Inspector<'_> {
 
     fn inspect_rows(&mut self, id: HostId, label: &str) {
         let Some(picture) = self.view.evidence.pictures.get(&id).cloned() else { return };
-        let mut target = self.targets.part(id, self.checked.with_bridges());
+        let mut target = self.targets.part(id, self.checked.with_bridges(id));
         if *self.scope == Scope::All {
             target.bridges.extend(self.targets.carriers(id));
         }

@@ -73,7 +73,7 @@ impl Inspector<'_> {
 
     /// Hosts of its pools that are not in it.
     pub(super) fn inspect_left_out(&mut self, network: &PrivateNetwork) {
-        for host in self.state.hosts().values() {
+        for host in self.state.hosts_in_pools_of(network) {
             let Some(why) = network.left_out(host) else { continue };
             let place = Place::network(network.id).at(host.id);
             let text = format!(

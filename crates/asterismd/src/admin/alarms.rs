@@ -75,7 +75,7 @@ impl AlarmRecorder {
             state: &view.state,
             facts: &facts,
             lanes: &leading.lanes,
-            now: clock.tick(),
+            now: clock.heard(),
             wall: clock.wall(),
         };
         next_report(tracker, &look)

@@ -19,6 +19,7 @@ mod preview;
 mod progress;
 mod propose;
 mod read;
+mod read_queue;
 mod receipts;
 mod rotation;
 mod router;
@@ -83,6 +84,7 @@ pub struct AdminService {
     forecaster: Forecaster,
     events: Events,
     progress: ProgressTracker,
+    read_queues: read_queue::ReadQueues,
     writer: Writer,
     pools: XapiPools,
     configurator: Configurator,
@@ -181,6 +183,7 @@ impl AdminService {
             members: Members::new(cluster.clone(), consensus.clone(), proposer.clone(), statuses.clone()),
             key_rotation: KeyRotation::new(consensus.clone(), proposer.clone(), statuses, credentials),
             snapshots: Snapshots::new(consensus.clone(), proposer.clone()),
+            read_queues: read_queue::ReadQueues::new(view.clone()),
             losses: Losses::new(consensus.clone(), proposer, view),
             consensus,
             metrics,

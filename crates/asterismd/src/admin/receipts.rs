@@ -14,13 +14,15 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use super::progress::{ProgressTracker, pause_after};
+use super::progress::ProgressTracker;
 use crate::{base::counters::Counters, leader::LeaderWatch, replica::traces::Trace};
 
 /// How many changes may wait for the task.
 const QUEUE: usize = 256;
 /// The shortest pause between two checks. A view changes with each picture.
 const PAUSE: Duration = Duration::from_millis(20);
+/// The checks use at most one part in this many of a thread.
+const SHARE: u32 = 30;
 /// The interval for checks without a new view, since a host also becomes unreachable by time alone.
 const RECHECK: Duration = Duration::from_millis(500);
 /// How long a change is measured.
@@ -107,7 +109,7 @@ impl ReceiptTimer {
             }
             view.mark_unchanged();
             let took = self.check(&mut open).await;
-            sleep(PAUSE.max(pause_after(took))).await;
+            sleep(PAUSE.max(took * SHARE)).await;
             // The next check shows whether it changed.
             let _ = timeout(RECHECK, view.changed()).await;
         }

@@ -185,8 +185,11 @@ impl AdminService {
     ) -> AnswerTo<R> {
         let selector = Selector::of_consistency(consistency)?;
         let local = |request: Request<R>| async move {
-            let view = self.view(selector).await?;
-            run_blocking(|| handler(&view, request.get_ref()))
+            self.view(selector).await?;
+            // The state may advance while the request waits.
+            self.read_queues
+                .answer(request.get_ref(), |it| handler(&self.consensus.replica.read_stale(), it))
+                .await
         };
         self.router.unary(request, selector, local).await
     }

@@ -4,7 +4,10 @@
 //! the monotonic clock. It replaces the machine's time if the two differ too much.
 
 use std::{
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
@@ -24,6 +27,8 @@ pub struct Clock {
     started: Instant,
     started_at: Timestamp,
     agreed: Arc<watch::Sender<Option<Agreed>>>,
+    /// The limit of [`Self::heard`].
+    heard_until: Arc<AtomicU64>,
 }
 
 /// The result of the last comparison of the voters' clocks.
@@ -37,7 +42,12 @@ struct Agreed {
 
 impl Clock {
     pub fn start() -> Self {
-        Self { started: Instant::now(), started_at: machine(), agreed: Arc::new(watch::Sender::new(None)) }
+        Self {
+            started: Instant::now(),
+            started_at: machine(),
+            agreed: Arc::new(watch::Sender::new(None)),
+            heard_until: AtomicU64::new(u64::MAX).into(),
+        }
     }
 
     /// When the process started.
@@ -97,6 +107,17 @@ impl Clock {
     pub fn tick(&self) -> Tick {
         let elapsed = self.started.elapsed().as_millis();
         Tick(u64::try_from(elapsed).unwrap_or(u64::MAX))
+    }
+
+    /// The time up to which the leader's view has all that hosts have sent. Reports judge hosts at this time.
+    /// It is [`Self::tick`], unless the leader lags.
+    pub fn heard(&self) -> Tick {
+        self.tick().min(Tick(self.heard_until.load(Ordering::Acquire)))
+    }
+
+    /// `None` while this replica does not lead.
+    pub fn set_heard(&self, until: Option<Tick>) {
+        self.heard_until.store(until.map_or(u64::MAX, |tick| tick.0), Ordering::Release);
     }
 
     /// When that tick is.

@@ -1,9 +1,12 @@
 //! The leader's sessions to hosts. Each has its own tasks, which report what they see and carry out orders.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use asterism_model::{
-    HostDiff, HostId, NetworkState, Outcome, OvsdbEndpoint, RowUuid, Stamp, StoredFence, chain,
+    HostDiff, HostId, NetworkState, Outcome, OvsdbEndpoint, PoolId, RowUuid, Stamp, StoredFence, chain,
 };
 use asterism_ovsdb::{
     Callback, ClaimError, FenceRefusal, HostSession, SessionConfig, SessionState, TlsConfig, Transacted,
@@ -136,6 +139,24 @@ impl Lanes {
         }
     }
 
+    pub fn count(&self) -> usize {
+        self.hosts.len()
+    }
+
+    /// Whether hosts wait to be read.
+    pub fn has_queue(&self) -> bool {
+        self.config.admission.has_queue()
+    }
+
+    /// The hosts of these pools are read before the others.
+    pub fn hurry(&self, state: &NetworkState, pools: BTreeSet<PoolId>) {
+        let lanes = pools
+            .into_iter()
+            .flat_map(|pool| state.hosts_of(pool))
+            .filter_map(|host| self.hosts.get(&host.id));
+        lanes.filter_map(|lane| lane.session.as_deref()).for_each(HostSession::hurry);
+    }
+
     pub fn traffic(&self) -> BTreeMap<HostId, TrafficMeter> {
         let meter = |lane: &HostLane| Some(lane.session.as_ref()?.traffic().clone());
         self.hosts.iter().filter_map(|(host, lane)| Some((*host, meter(lane)?))).collect()
@@ -250,6 +271,13 @@ async fn forward_state(
                 was_connected = false;
                 Event::SessionLost { host, why }
             }
+            SessionState::Waiting(WaitingFor::Admission) => {
+                // This task may have missed the state between the two.
+                if std::mem::take(&mut was_connected) {
+                    send(&inbox, Event::SessionLost { host, why: "its session has ended".into() }).await;
+                }
+                Event::Queued { host }
+            }
             SessionState::Waiting(WaitingFor::RootRow) => {
                 let why = "its OVSDB has no row in Open_vSwitch: run `ovs-vsctl init` there".to_owned();
                 Event::SessionLost { host, why }
@@ -258,7 +286,7 @@ async fn forward_state(
                 Event::SessionLost { host, why: "an answer is overdue".to_owned() }
             }
         };
-        // Each event makes the loop look at all hosts, and an attempt that fails as the last one is no news.
+        // An attempt that fails as the last one is no news.
         let loss = if let Event::SessionLost { why, .. } = &event { Some(why.clone()) } else { None };
         if loss.is_none() || loss != reported {
             send(&inbox, event).await;

@@ -35,7 +35,7 @@ pub(super) async fn record(replica: Replica, clock: Clock, mut view: LeaderWatch
                 it.epoch,
                 &it.lanes,
                 &it.pool_pictures(),
-                clock.tick(),
+                clock.heard(),
             )
         });
         let mut pause = start.elapsed() * REST;

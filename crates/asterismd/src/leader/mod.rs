@@ -13,18 +13,21 @@ mod no_answer;
 mod openflow;
 mod paths;
 mod pools;
+mod proposal;
+mod pulse;
 mod record;
 mod seen;
 mod threads;
+mod urgency;
 mod view;
 mod vms;
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use asterism_model::{Effect, NodeId, Operation, Reply, Stamp};
-use asterism_ovsdb::SessionConfig;
-use asterism_planner::{Action, Event, Reconciler, Settings, drift::lines, reconciler::ProposalOutcome};
-use asterism_raft::{Applied, ProposeError, Replica};
+use asterism_ovsdb::{Admission, SessionConfig};
+use asterism_planner::{Action, Event, Reconciler, Settings, Tick, drift::lines};
+use asterism_raft::{Applied, Replica};
 use asterism_recording::{Header, describe};
 use tokio::{
     runtime::Handle,
@@ -67,8 +70,8 @@ const CLOCKS_DEADLINE: Duration = Duration::from_millis(300);
 const RETRY: Duration = Duration::from_millis(200);
 /// How many events may wait. If the queue is full, only the reporting host waits.
 const INBOX: usize = 1024;
-/// How many events are processed before actions are carried out and the view is updated.
-const BATCH: usize = 64;
+/// A batch looks at each host. After it, events are collected for a millisecond for each so many hosts.
+const HOSTS_PER_MS: usize = 100;
 
 /// The loop's input.
 pub struct Context {
@@ -87,6 +90,8 @@ pub struct Context {
     /// For connections to hosts and pools.
     pub credentials: watch::Receiver<CredentialState>,
     pub firewall: FirewallConfig,
+    pub session_threads: Handle,
+    pub report_thread: Handle,
     pub openflow_thread: Handle,
     /// Where leaderships are recorded, if anywhere.
     pub record_dir: Option<PathBuf>,
@@ -115,6 +120,7 @@ pub async fn run(mut context: Context) {
         let span = info_span!("leading", node = %context.node, term);
         lead(&mut context).instrument(span).await;
         context.view.send_replace(Arc::new(LeaderView::none()));
+        context.clock.set_heard(None);
         sleep(RETRY).await;
     }
 }
@@ -150,17 +156,22 @@ async fn lead(context: &mut Context) {
     let record = Record::begin(context.record_dir.as_deref(), head);
     let (inbox, events) = mpsc::channel(INBOX);
     let credentials = context.credentials.borrow_and_update().credentials.clone();
-    let sessions = SessionConfig { tls: credentials.static_hosts.clone(), ..context.sessions.clone() };
+    let admission = Admission::for_threads(context.session_threads.metrics().num_workers());
+    let (heard, pulse) = pulse::start(context.clock.clone(), admission.clone(), inbox.clone());
+    let sessions =
+        SessionConfig { tls: credentials.static_hosts.clone(), admission, ..context.sessions.clone() };
     let (clock, counters) = (context.clock.clone(), context.counters.clone());
     let lanes = Lanes::new(sessions, credentials.identity.clone(), inbox.clone(), clock, counters);
     context.pools.update_credentials(credentials.keys.clone(), credentials.identity.clone());
     let shown = credentials.clone();
     let pools = PoolLanes::new(context.pools.clone(), inbox.clone(), context.counters.clone());
-    // Dropping the set ends the task.
+    // Dropping the set ends the tasks.
     let mut tasks = JoinSet::new();
-    tasks.spawn(history::Historian::new(context, epoch).run());
-    tasks.spawn(members::record(context.replica.clone(), context.clock.clone(), context.view.subscribe()));
-    tasks.spawn(seen::record(context.replica.clone(), context.clock.clone(), context.view.subscribe()));
+    let Context { replica, clock, view, report_thread, .. } = &*context;
+    tasks.spawn_on(pulse, &context.session_threads);
+    tasks.spawn_on(history::Historian::new(context, epoch).run(), report_thread);
+    tasks.spawn_on(members::record(replica.clone(), clock.clone(), view.subscribe()), report_thread);
+    tasks.spawn_on(seen::record(replica.clone(), clock.clone(), view.subscribe()), report_thread);
     let thread = context.openflow_thread.clone();
     let mut leading = Leading {
         switchboard: Switchboard::new(context.firewall, thread.clone()),
@@ -176,10 +187,12 @@ async fn lead(context: &mut Context) {
         tasks,
         shown,
         next_view: Instant::now(),
+        is_view_current: false,
+        backlog_since: None,
         has_lost: false,
         vms: VmRecorder::default(),
     };
-    let reason = leading.run(applied).await;
+    let reason = leading.run(applied, heard).await;
     info!(epoch, reason, "leadership ended");
 }
 
@@ -221,6 +234,8 @@ struct Leading<'a> {
     shown: Arc<Credentials>,
     /// When the view for operators may be updated next.
     next_view: Instant,
+    is_view_current: bool,
+    backlog_since: Option<Tick>,
     /// Whether the loss of changes was logged.
     has_lost: bool,
     vms: VmRecorder,
@@ -228,30 +243,47 @@ struct Leading<'a> {
 
 impl Leading<'_> {
     /// Returns the reason for the end.
-    async fn run(&mut self, mut applied: watch::Receiver<Applied>) -> String {
+    async fn run(
+        &mut self,
+        mut applied: watch::Receiver<Applied>,
+        mut pulses: watch::Receiver<Tick>,
+    ) -> String {
         let mut leadership = self.context.replica.watch_leadership();
         let mut stopped = self.context.stopped.clone();
         let mut credentials = self.context.credentials.clone();
-        let mut batch = Vec::with_capacity(BATCH);
+        if let Some(reason) = self.carry_out() {
+            return reason;
+        }
+        self.hurry_latest_change();
+        let (mut batch, mut wake) = (Vec::new(), Some(Instant::now()));
         loop {
-            if let Some(reason) = self.carry_out() {
-                return reason;
+            // The pulse is read first: it vouches for the events that are in the inbox now.
+            let heard = *pulses.borrow_and_update();
+            batch.extend(std::iter::from_fn(|| self.events.try_recv().ok()).take(INBOX));
+            // Mark before the read, so that the next round sees an entry that is applied in between.
+            if applied.borrow_and_update().has_changed() {
+                batch.push(Event::State(self.context.replica.read_stale().state));
             }
-            let show = self.publish();
-            let wake = self.reconciler.poll_deadline().map(|(at, _)| self.context.clock.instant(at));
+            let is_due = !batch.is_empty() || wake.is_some_and(|at| at <= Instant::now());
+            if is_due {
+                self.handle_batch(std::mem::take(&mut batch), heard);
+                if let Some(reason) = self.carry_out() {
+                    return reason;
+                }
+                wake = self.reconciler.poll_deadline().map(|(at, _)| self.context.clock.instant(at));
+            }
+            self.follow_backlog(heard);
+            let show = self.publish(heard);
+            if is_due && let ms @ 1.. = self.lanes.count() / HOSTS_PER_MS {
+                sleep(Duration::from_millis(ms as u64)).await;
+            }
             tokio::select! {
                 changed = applied.changed() => match changed {
-                    Ok(()) => {
-                        // Read only after marking, so that the next round sees an entry that is applied in
-                        // between.
-                        applied.borrow_and_update();
-                        let state = self.context.replica.read_stale().state;
-                        self.handle(Event::State(state));
-                    }
+                    Ok(()) => applied.mark_changed(),
                     Err(_) => return "the controller stopped".into(),
                 },
                 lost = leadership.wait_for(|leadership| !leadership.is_leader) => {
-                    self.handle(Event::Deposed);
+                    self.handle(Event::Deposed, self.context.clock.tick());
                     return match lost {
                         Ok(leadership) => leadership.leader.as_ref().map_or_else(
                             || "replaced as leader; no leader is known".to_owned(),
@@ -265,16 +297,14 @@ impl Leading<'_> {
                 Ok(()) = credentials.changed() => {
                     let newest = credentials.borrow_and_update().credentials.clone();
                     self.update_credentials(newest);
+                    self.is_view_current = false;
                 }
-                _ = self.events.recv_many(&mut batch, BATCH) => {
-                    for event in batch.drain(..) {
-                        self.handle(event);
-                    }
-                }
-                () = sleep_until(wake.unwrap_or_else(far_away)), if wake.is_some() => self.handle(Event::Wake),
-                () = sleep_until(show.unwrap_or_else(far_away)), if show.is_some() => {}
-                () = self.firewalls.news() => {}
-                () = self.switchboard.news() => {}
+                event = self.events.recv() => batch.extend(event),
+                Ok(()) = pulses.changed() => {}
+                () = sleep_until(wake.unwrap_or_else(far_away)), if wake.is_some() => {}
+                () = sleep_until(show.unwrap_or_else(far_away)), if show.is_some() => self.is_view_current = false,
+                () = self.firewalls.news() => self.is_view_current = false,
+                () = self.switchboard.news() => self.is_view_current = false,
                 Some(ended) = self.tasks.join_next() => {
                     if let Err(failed) = ended {
                         error!(%failed, "a task of the leader failed");
@@ -289,6 +319,8 @@ impl Leading<'_> {
         if Arc::ptr_eq(&newest, &self.shown) {
             return;
         }
+        let threads = self.context.session_threads.clone();
+        let _for_new_tasks = threads.enter();
         let state = self.context.replica.read_stale().state;
         self.context.pools.update_credentials(newest.keys.clone(), newest.identity.clone());
         self.lanes.update_credentials(newest.static_hosts.clone(), newest.identity.clone(), &state);
@@ -303,8 +335,31 @@ impl Leading<'_> {
         self.shown = newest;
     }
 
-    fn handle(&mut self, event: Event) {
+    /// All at one time, so that the batch's own duration is no part of any host's silence.
+    fn handle_batch(&mut self, events: Vec<Event>, heard: Tick) {
+        let state = self.context.replica.read_stale().state;
+        self.lanes.hurry(&state, urgency::urgent_pools(&state, self.reconciler.revision(), &events));
         let now = self.context.clock.tick();
+        for event in [Event::Batch { lag: now.since(heard) }].into_iter().chain(events).chain([Event::Wake]) {
+            self.handle(event, now);
+        }
+        self.is_view_current = false;
+    }
+
+    fn hurry_latest_change(&self) {
+        let state = self.context.replica.read_stale().state;
+        self.lanes.hurry(&state, urgency::latest_pools(&state));
+    }
+
+    fn follow_backlog(&mut self, heard: Tick) {
+        let now = self.context.clock.tick();
+        let has_backlog = heard < now || self.lanes.has_queue() || self.reconciler.has_queue();
+        if has_backlog != self.backlog_since.is_some() {
+            (self.backlog_since, self.is_view_current) = (has_backlog.then_some(now), false);
+        }
+    }
+
+    fn handle(&mut self, event: Event, now: Tick) {
         self.record.record_event(now, &event);
         self.reconciler.handle(event, now);
     }
@@ -315,6 +370,8 @@ impl Leading<'_> {
         if self.record.is_kept() {
             self.record.record_actions(actions.iter().map(describe).collect());
         }
+        let threads = self.context.session_threads.clone();
+        let _for_new_tasks = threads.enter();
         for action in actions {
             match action {
                 // The state says how to verify the host.
@@ -342,7 +399,9 @@ impl Leading<'_> {
                 Action::DisconnectPool { pool } => self.pools.disconnect(pool),
                 Action::CallPool { pool, ticket, call } => self.pools.call(pool, ticket, call),
                 Action::TestPaths(round) => self.paths.start(round, self.lanes.traffic()),
-                Action::Propose(operation) => self.propose(operation),
+                Action::Propose(operation) => {
+                    self.tasks.spawn(proposal::propose(self.context, operation, self.inbox.clone()));
+                }
                 Action::StepDown { reason } => {
                     warn!(reason, "stepping down");
                     return Some(reason);
@@ -350,52 +409,6 @@ impl Leading<'_> {
             }
         }
         None
-    }
-
-    fn propose(&mut self, operation: Operation) {
-        let (replica, clock, inbox) =
-            (self.context.replica.clone(), self.context.clock.clone(), self.inbox.clone());
-        let counters = self.context.counters.clone();
-        let step = if let Operation::AdoptTopology { based_on, .. } = &operation {
-            Some(self.context.traces.step(|| "plan".to_owned(), *based_on))
-        } else {
-            None
-        };
-        self.tasks.spawn(async move {
-            let proposed = replica.propose(operation.clone(), None, clock.wall(), PROPOSAL_DEADLINE).await;
-            let outcome = match proposed {
-                Ok(proposed) => match proposed.reply {
-                    Reply::Applied { .. } => ProposalOutcome::Applied,
-                    Reply::Refused(refusal) => {
-                        debug!(%refusal, "proposal refused");
-                        ProposalOutcome::Refused(refusal)
-                    }
-                },
-                Err(ProposeError::Closed(refusal)) => {
-                    warn!(%refusal, "proposal needs a higher feature level");
-                    ProposalOutcome::Refused(refusal)
-                }
-                Err(
-                    error @ (ProposeError::NotLeader { .. }
-                    | ProposeError::NoQuorum
-                    | ProposeError::TooLarge { .. }
-                    | ProposeError::Busy
-                    | ProposeError::Unknown { .. }
-                    | ProposeError::Stopped(_)),
-                ) => {
-                    warn!(%error, "outcome of a proposal unknown");
-                    ProposalOutcome::Unknown(error.to_string())
-                }
-            };
-            if let Operation::AdoptTopology { changes, .. } = &operation {
-                counters.planned(changes.len(), &outcome);
-            }
-            if let Some(mut step) = step {
-                step.outcome(format!("{outcome:?}"), outcome != ProposalOutcome::Applied);
-            }
-            // The receiving loop may have ended already.
-            let _ = inbox.send(Event::Proposed { operation, outcome }).await;
-        });
     }
 
     fn log_lost_changes(&mut self, view: &LeaderView) {
@@ -413,11 +426,20 @@ impl Leading<'_> {
 
     /// Updates the view for operators, and returns when to call it again. It uses at most a fifth of the
     /// loop's time: with hundreds of hosts, the view costs more than most events.
-    fn publish(&mut self) -> Option<Instant> {
+    fn publish(&mut self, heard: Tick) -> Option<Instant> {
         let start = Instant::now();
-        if start < self.next_view {
-            return Some(self.next_view);
+        if !self.is_view_current {
+            if start < self.next_view {
+                return Some(self.next_view);
+            }
+            self.update_view();
+            (self.next_view, self.is_view_current) = (Instant::now() + start.elapsed() * 4, true);
         }
+        self.context.clock.set_heard(Some(heard));
+        self.vms.deadline().map(|at| self.context.clock.instant(at))
+    }
+
+    fn update_view(&mut self) {
         let mut view = LeaderView::of(&self.reconciler, &self.lanes, &self.pools);
         if let Some(leading) = &mut view.leading {
             let state = self.context.replica.read_stale().state;
@@ -425,6 +447,7 @@ impl Leading<'_> {
             bridges.append(&mut self.paths.follow(&state, &leading.lanes));
             self.switchboard.update(bridges, &self.shown, |host| self.lanes.callback(host));
             leading.firewalls = self.firewalls.update(&state, leading, &self.switchboard);
+            leading.backlog_since = self.backlog_since;
             leading.vms = self.vms.update(&state, leading, &self.context.clock);
         }
         self.log_lost_changes(&view);
@@ -435,8 +458,6 @@ impl Leading<'_> {
             }
             changed
         });
-        self.next_view = Instant::now() + start.elapsed() * 4;
-        self.vms.deadline().map(|at| self.context.clock.instant(at))
     }
 }
 

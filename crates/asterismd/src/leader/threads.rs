@@ -1,8 +1,7 @@
 //! The leader's own threads.
 //!
-//! Planning, and connecting to hundreds of hosts at once, can occupy every thread of a runtime for longer
-//! than an election takes. Heartbeats and answers to operators therefore run on other threads, so that the
-//! leader stays the leader.
+//! Planning, reports, and reading hundreds of hosts can each occupy a thread for seconds. So each of them has
+//! its own threads. Heartbeats, echoes and repairs then wait for none of the others (ADR 60).
 
 use std::{future::Future, io, thread, time::Duration};
 
@@ -23,15 +22,17 @@ pub struct LeaderThreads {
 }
 
 impl LeaderThreads {
+    /// The threads for the sessions to hosts and pools.
+    ///
     /// # Errors
     /// The system gives no threads.
-    pub fn start() -> io::Result<Self> {
+    pub fn for_sessions() -> io::Result<Self> {
         // One processor is left for the other threads.
         let processors = thread::available_parallelism().map_or(1, usize::from);
-        Self::named("leader", processors.saturating_sub(1).max(1))
+        Self::named("sessions", processors.saturating_sub(1).max(1))
     }
 
-    /// One thread, for work that must neither wait for the leader's loop nor delay heartbeats.
+    /// One thread for one kind of work.
     ///
     /// # Errors
     /// The system gives no thread.

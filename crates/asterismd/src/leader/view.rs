@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
+    time::Duration,
 };
 
 use asterism_model::{HostId, NetworkId, ObservedPool, PoolId, StateVersion, XapiUuid};
@@ -54,8 +55,10 @@ pub struct LeadingView {
     pub pools: BTreeMap<PoolId, PoolHealth>,
     /// Whether there is nothing to plan, and nothing to do on any host that answers.
     pub is_at_rest: bool,
-    /// Whether there is nothing to plan.
-    pub is_planned: bool,
+    /// See [`Reconciler::unplanned_hosts`].
+    pub unplanned_hosts: Option<BTreeSet<HostId>>,
+    /// Since when work has waited for this leader without a break.
+    pub backlog_since: Option<Tick>,
     pub vms: VmHistory,
     pub firewalls: FirewallView,
     pub traffic: BTreeMap<HostId, TrafficMeter>,
@@ -123,7 +126,8 @@ impl LeaderView {
                 suspects_loss: reconciler.suspects_loss(),
                 pools: health.collect(),
                 is_at_rest: reconciler.is_at_rest(),
-                is_planned: reconciler.is_planned(),
+                unplanned_hosts: reconciler.unplanned_hosts().cloned(),
+                backlog_since: None,
                 vms: VmHistory::default(),
                 firewalls: FirewallView::default(),
                 traffic: hosts.traffic(),
@@ -137,6 +141,10 @@ impl LeadingView {
     /// The input of the planner's verification.
     pub fn for_verification<'a>(&'a self, timeouts: &'a HealthTimeouts, now: Tick) -> verify::View<'a> {
         verify::View { evidence: &self.evidence, timeouts, now, lanes: &self.lanes, findings: &self.findings }
+    }
+
+    pub fn backlog(&self, now: Tick) -> Duration {
+        self.backlog_since.map(|since| now.since(since)).unwrap_or_default()
     }
 
     pub fn pool_pictures(&self) -> PoolPictures<'_> {

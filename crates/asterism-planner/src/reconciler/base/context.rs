@@ -1,11 +1,11 @@
 //! What all parts of the reconciler read: the settings, the leadership and the replicated state.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use asterism_model::{ClusterId, Fence, HostId, Mode, NetworkState, StateVersion, StoredFence};
 
 use super::{affected::affected, losses::Losses};
-use crate::{Budget, Settings, Targets, Tick, participants::Participants, scope::Scope};
+use crate::{Budget, Settings, Targets, Tick, participants::Participants, scope::Scope, timing};
 
 pub struct Context {
     pub settings: Settings,
@@ -19,6 +19,8 @@ pub struct Context {
     pub budget: Arc<Budget>,
     /// Changes that hosts have and `state` lacks.
     pub losses: Losses,
+    /// That of the last [batch](super::Event::Batch).
+    pub lag: Duration,
 }
 
 impl Context {
@@ -32,6 +34,7 @@ impl Context {
             version: None,
             budget: Arc::default(),
             losses: Losses::default(),
+            lag: Duration::ZERO,
         }
     }
 
@@ -55,6 +58,16 @@ impl Context {
     /// Whether nothing may be claimed, written or proposed. Differences are still reported.
     pub fn is_held(&self) -> bool {
         self.state.settings().mode == Mode::ReadOnly || !self.losses.is_empty()
+    }
+
+    /// The time up to which all that peers have sent is known. Their deadlines are compared with this.
+    pub fn heard(&self, now: Tick) -> Tick {
+        now - self.lag
+    }
+
+    /// When to look again at a deadline that has passed, but not by [`Self::heard`].
+    pub fn next_look(&self, now: Tick) -> Tick {
+        now + self.lag.min(timing::CATCHING_UP)
     }
 
     pub fn targets(&self) -> Targets<'_> {

@@ -25,6 +25,8 @@ pub enum Event {
     Picture { host: HostId, picture: Arc<ObservedHost> },
     /// The session to a host was lost or could not be established.
     SessionLost { host: HostId, why: String },
+    /// A host without a session accepts connections, and other hosts are read first.
+    Queued { host: HostId },
     /// The result of [`Action::Claim`].
     Claimed { host: HostId, fence: Fence, outcome: ClaimOutcome },
     /// The result of [`Action::Transact`], identified by its fence, since no two transactions share one.
@@ -41,7 +43,10 @@ pub enum Event {
     Proposed { operation: Operation, outcome: ProposalOutcome },
     /// News of the bridges for test packets, or the result of [`Action::TestPaths`].
     Paths(PathNews),
-    /// Time has passed: the requested deadline has been reached.
+    /// The events up to the next [`Self::Wake`] have arrived together, and nothing is decided between them.
+    /// What peers have sent during the last `lag` may still be unread.
+    Batch { lag: Duration },
+    /// Time has passed: the requested deadline has been reached, or a batch is complete.
     Wake,
     /// This controller no longer leads. There are no further actions.
     Deposed,

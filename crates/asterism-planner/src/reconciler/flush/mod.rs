@@ -123,6 +123,10 @@ impl Flushes {
     pub fn step(&mut self, context: &Context, lanes: &mut Lanes, now: Tick) {
         let due = Vec::from_iter(self.triggers.extract_if(.., |_, due| *due <= Due::At(now)));
         for (trigger @ Trigger { network, cause }, _) in due {
+            if matches!(cause, Cause::NewPath(_)) && is_being_built(&context.state, lanes, network) {
+                self.schedule(trigger, Due::At(now + timing::RELEARNING));
+                continue;
+            }
             for (cause, due) in cause.next(has_gateway(&context.state, network), now) {
                 self.schedule(Trigger { network, cause }, due);
             }
@@ -189,6 +193,17 @@ impl Flushes {
             })
         })
     }
+}
+
+/// Whether a host waits for its turn to get its first tunnels. Each such host would cause another flush of all.
+fn is_being_built(state: &NetworkState, lanes: &Lanes, network: NetworkId) -> bool {
+    let hosts = state.network_or_trunk(network).into_iter().flat_map(|owner| state.participants_of(owner));
+    let mut waiting =
+        hosts.filter_map(|host| lanes.get(host.id)).filter(|it| it.has_deferred() && it.is_ready());
+    waiting.any(|lane| {
+        !lane.evidence().blocked_networks.contains_key(&network)
+            && lane.picture().is_some_and(|picture| picture.ports_of(network).next().is_none())
+    })
 }
 
 fn send_jobs(lanes: &Lanes, view: View<'_>, jobs: &mut Jobs, holds_beacons: bool, found: &mut Difference) {

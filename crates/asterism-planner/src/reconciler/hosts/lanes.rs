@@ -13,7 +13,7 @@ use asterism_model::{
 
 use super::{lane::Lane, phase::Phase};
 use crate::{
-    Picture,
+    Picture, Tick,
     evidence::{Basis, Path, View},
     reconciler::base::Wait,
     scope::Scope,
@@ -47,6 +47,8 @@ impl Lanes {
                     lane.schedule(scope);
                 }
             }
+            // It waits for the comparison that brings the new networks.
+            Stale::PathBridge(host) if self.get(host).is_some_and(Lane::has_deferred) => {}
             Stale::Carriers(host) | Stale::PathBridge(host) => {
                 // Any comparison includes these.
                 let any = carrier_network(Encapsulation::default(), 0);
@@ -71,10 +73,14 @@ impl Lanes {
     }
 
     /// The first host that can be compared now and needs it, with its agenda.
-    pub fn take_due(&mut self, must_wait: impl Fn(HostId, &Lane) -> bool) -> Option<(HostId, Scope)> {
+    pub fn take_due(
+        &mut self,
+        now: Tick,
+        must_wait: impl Fn(HostId, &Lane) -> bool,
+    ) -> Option<(HostId, Scope)> {
         let (host, lane) =
             self.0.iter_mut().find(|(host, lane)| lane.is_due() && !must_wait(**host, lane))?;
-        Some((*host, lane.take_agenda()))
+        Some((*host, lane.take_agenda(now)))
     }
 
     pub fn insert(&mut self, host: HostId, lane: Lane) {

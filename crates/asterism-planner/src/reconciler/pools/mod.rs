@@ -163,9 +163,12 @@ impl Pools {
     }
 
     fn step_pool(&mut self, context: &Context, outbox: &mut Outbox, lanes: &Lanes, pool: PoolId, now: Tick) {
-        let looked = context.began + timing::FIRST_PICTURES;
-        let is_untried = |host: &Host| lanes.get(host.id).is_some_and(Lane::is_untried);
-        if now < looked && context.state.hosts_of(pool).any(is_untried) {
+        let untried =
+            context.state.hosts_of(pool).filter_map(|host| lanes.get(host.id)).filter(|it| it.is_untried());
+        let awaited = untried.map(|it| if it.evidence().is_queued { now } else { context.began }).max();
+        if let Some(looked) =
+            awaited.map(|since| since + timing::FIRST_PICTURES).filter(|at| context.heard(now) < *at)
+        {
             if let Some(lane) = self.pools.get_mut(&pool) {
                 lane.look_by(looked);
             }
@@ -198,7 +201,8 @@ impl Pools {
         }
         lane.synced.retain(|host| silent.contains_key(host));
         let not_synced = silent.iter().filter(|(host, _)| !lane.synced.contains(host));
-        let (overdue, early): (Vec<_>, Vec<_>) = not_synced.partition(|(_, silent_at)| **silent_at <= now);
+        let (overdue, early): (Vec<_>, Vec<_>) =
+            not_synced.partition(|(_, silent_at)| **silent_at <= context.heard(now));
         if let Some(at) = early.into_iter().map(|(_, silent_at)| *silent_at).min() {
             lane.look_by(at);
         }
@@ -249,7 +253,7 @@ fn silent_hosts(
     let silence = |host: &Host| {
         let installed = lane.authority_since?;
         let uuid = host.xapi.as_ref().filter(|xapi| xapi.is_in_service() && xapi.is_live)?.uuid;
-        let at = match lanes.get(host.id)?.evidence().session {
+        let at = match lanes.get(host.id).map(Lane::evidence).filter(|it| !it.is_queued)?.session {
             SessionEvidence::Up { .. } => return None,
             SessionEvidence::Awaited { since, .. } if since > installed => since + timing::CA_NEW_HOST,
             // It has answered while the pool had this CA. Unless it has started then or since, it is more

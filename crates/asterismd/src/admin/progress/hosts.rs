@@ -58,7 +58,7 @@ impl Moment<'_> {
         // The hosts of an XCP-ng pool start listening with its first network.
         let listens = |pool: &&PoolId| {
             state.pools().get(pool).and_then(Pool::xapi).is_none_or(|xapi| xapi.has_carried)
-                || state.networks().values().any(|network| network.pools.contains_key(pool))
+                || state.networks_in(**pool).next().is_some()
                 || state.hosts_of(**pool).any(|host| leading.evidence.answers(host.id))
         };
         let hosts = touched.pools.iter().filter(listens).flat_map(|pool| state.hosts_of(*pool));
@@ -72,7 +72,8 @@ impl Moment<'_> {
     fn lacking_table(&self, touched: &Touched, lane: &LaneStatus) -> Option<(v1::Stage, String)> {
         let networks = if touched.hosts.contains(&lane.host) { &touched.rows } else { &touched.networks };
         let has_switch = lane.picture.as_ref().is_some_and(|it| it.ovs_version.is_some());
-        let lacks = networks.iter().filter_map(|id| {
+        let at_host = self.view.state.networks_and_trunks_at(lane.host).map(|network| &network.id);
+        let lacks = at_host.filter(|id| networks.contains(id)).filter_map(|id| {
             let lack = self.leading.firewalls.lack(*id, lane.host).filter(|it| **it != Lack::NoBridge)?;
             let stage = if has_switch && touched.networks.contains(id) {
                 v1::Stage::Committed
@@ -88,8 +89,11 @@ impl Moment<'_> {
     fn unlinked(&self, touched: &Touched, lane: &LaneStatus) -> Option<&Name> {
         let (host, picture) = (self.view.state.hosts().get(&lane.host)?, lane.picture.as_ref()?);
         let networks = if touched.hosts.contains(&host.id) { &touched.rows } else { &touched.tunnels };
-        let mut members =
-            records(&self.view.state, networks).filter(|it| it.trunk.is_some() && it.spans(host));
+        let mut members = self
+            .view
+            .state
+            .networks_in(host.pool)
+            .filter(|it| it.trunk.is_some() && networks.contains(&it.id) && it.spans(host));
         let shown = |member| picture.trunk_links.get(&member)?.trunk;
         members.find(|it| shown(it.id) != it.trunk).map(|it| &it.name)
     }
@@ -97,6 +101,7 @@ impl Moment<'_> {
     pub(super) fn is_unreachable(&self, lane: &LaneStatus) -> bool {
         match lane.evidence.session {
             SessionEvidence::Up { .. } => false,
+            _ if lane.evidence.is_queued && lane.is_untried() => false,
             SessionEvidence::Awaited { .. }
                 if is_served_by_pool(&self.view.state, self.leading, lane.host, None) =>
             {
@@ -143,7 +148,7 @@ fn is_served_by_pool(
     let Some(xapi) = host.xapi.as_ref().filter(|xapi| xapi.is_in_service() && xapi.is_live) else {
         return false;
     };
-    let carries_networks = state.networks().values().any(|network| network.spans(host));
+    let carries_networks = state.networks_in(host.pool).any(|network| network.spans(host));
     let network = network.and_then(|network| state.networks().get(&network));
     let lacking = network.map_or(Blocked::Silent, |network| Blocked::Network(network.name.to_string()));
     // What the pool can't remove, such as a deleted network with VMs, prevents nothing.

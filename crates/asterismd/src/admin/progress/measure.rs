@@ -79,6 +79,14 @@ impl Moment<'_> {
         Measured { progress, obstacles }
     }
 
+    /// In a large cluster, some other host may always have news.
+    fn is_planned(&self, touched: &Touched) -> bool {
+        self.leading.unplanned_hosts.as_ref().is_some_and(|hosts| {
+            let mut pools = hosts.iter().filter_map(|host| self.view.state.pool_of(*host));
+            !pools.any(|pool| touched.pools.contains(&pool))
+        })
+    }
+
     fn has_seen(&self, touched: &Touched) -> bool {
         let mut topologies = touched.rows.iter().filter_map(|id| self.view.state.topologies().get(id));
         topologies.all(|topology| topology.revision <= self.revision())
@@ -87,7 +95,7 @@ impl Moment<'_> {
     fn on_hosts(&self, request: &v1::AwaitRequest, touched: &Touched) -> v1::Progress {
         let (state, wanted) = (&self.view.state, request.stage().max(Stage::Committed));
         let is_current = self.revision() >= request.revision;
-        let is_planned = is_current && (self.leading.is_planned || wanted == Stage::Committed);
+        let is_planned = is_current && (self.is_planned(touched) || wanted == Stage::Committed);
         let silent: Vec<_> = records(state, &touched.networks).filter(|it| self.is_silent(it)).collect();
         let (limit, why) = if !is_planned {
             (Stage::Committed, "the leader is still applying the change".into())

@@ -82,7 +82,7 @@ impl ProgressTracker {
         let measured = run_on_thread(move || {
             let (_lock, start, shown) = (lock, Instant::now(), this.view.borrow().clone());
             let Self { reader, timeouts, .. } = &this;
-            let (view, now) = (&this.replica.read_stale(), this.clock.tick());
+            let (view, now) = (&this.replica.read_stale(), this.clock.heard());
             Some((
                 work(&Moment { reader, view, leading: shown.leading.as_ref()?, timeouts, now }),
                 start.elapsed(),

@@ -33,7 +33,7 @@ impl Touched {
                     let host = state.host_named(&name);
                     touched.hosts.extend(host.map(|host| host.id));
                     touched.pools.insert(pool.id);
-                    let networks = state.networks().values().filter(|it| it.pools.contains_key(&pool.id));
+                    let networks = state.networks_in(pool.id);
                     touched.rows.extend(networks.clone().map(|it| it.id));
                     if !host.is_some_and(Host::is_eligible) {
                         // Other hosts have taken its roles.

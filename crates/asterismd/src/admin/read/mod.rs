@@ -49,7 +49,7 @@ impl Reader {
     }
 
     fn verdicts(&self, state: &NetworkState, leading: &LeadingView) -> Verdicts {
-        judge(state, &leading.evidence, &self.timeouts, self.clock.tick())
+        judge(state, &leading.evidence, &self.timeouts, self.clock.heard())
     }
 
     pub fn settings(&self, view: &View) -> v1::GetSettingsResponse {
@@ -164,7 +164,7 @@ impl Reader {
             topology.still_open = live::still_open(&view.state, shown.leading.as_ref(), network.id);
             topology.sharing = sharers.sharing(network, request.network.is_some());
             let meters = inventory.as_ref().filter(|_| request.network.is_some()).map(|it| &it.meters);
-            topology.links = links(&view.state, shown.leading.as_ref(), meters, network, self.clock.tick());
+            topology.links = links(&view.state, shown.leading.as_ref(), meters, network, self.clock.heard());
             if let (Some(leading), Some(verdicts)) = (&shown.leading, &verdicts) {
                 let owner = view.state.owner_id(network.id);
                 let findings = leading.findings.iter().filter(|found| found.network() == owner);

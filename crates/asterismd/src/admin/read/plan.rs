@@ -20,7 +20,7 @@ impl Reader {
         let shown = self.view.borrow().clone();
         let state = &view.state;
         let evidence = shown.leading.as_ref().map(|leading| leading.evidence.clone()).unwrap_or_default();
-        let planned = plan(state, &evidence, &self.timeouts, self.clock.tick());
+        let planned = plan(state, &evidence, &self.timeouts, self.clock.heard());
         let lanes = shown.leading.iter().flat_map(|leading| &leading.lanes);
         let targets = Targets::of(state);
         let hosts = lanes.filter_map(|lane| {
@@ -52,7 +52,7 @@ impl Reader {
     pub fn choices(&self, before: &NetworkState, state: &NetworkState) -> Vec<v1::PlannedChoice> {
         let evidence = self.view.borrow().leading.as_ref().map(|leading| leading.evidence.clone());
         let mut planned =
-            plan(state, &evidence.unwrap_or_default(), &self.timeouts, self.clock.tick()).changes;
+            plan(state, &evidence.unwrap_or_default(), &self.timeouts, self.clock.heard()).changes;
         let networks = state.tunnel_owners().filter_map(|network| {
             // An operation that starts a move changes the topology itself.
             let unplanned = || state.topologies().get(&network.id).cloned().map(to_plan);

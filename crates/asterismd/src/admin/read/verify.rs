@@ -72,7 +72,7 @@ impl Reader {
         let is_answer = matches!(purpose, Purpose::Answer);
         floods::add(state, leading, only, is_answer, &mut found.problems);
         let problems =
-            harm::assess(state, leading.for_verification(&self.timeouts, self.clock.tick()), found.problems);
+            harm::assess(state, leading.for_verification(&self.timeouts, self.clock.heard()), found.problems);
         let count =
             |severity| live::count(problems.iter().filter(|it| it.problem.severity == severity).count());
         let slowed = only.is_none().then(|| verify::slowed_failover(state, &leading.budget));
@@ -107,7 +107,7 @@ impl Reader {
         only: Option<NetworkId>,
     ) -> verify::Verification {
         let mut found =
-            verify::verify(state, leading.for_verification(&self.timeouts, self.clock.tick()), only);
+            verify::verify(state, leading.for_verification(&self.timeouts, self.clock.heard()), only);
         for problem in found.problems.iter_mut().filter(|problem| problem.kind == Kind::Unreachable) {
             if let Some(remedy) =
                 problem.host.and_then(|host| leading.no_answers.get(&host)?.remedy(state, host))
@@ -128,7 +128,7 @@ impl Reader {
         });
         found.problems.extend(duplicates.flat_map(|duplicate| duplicate.problems(state)));
         for network in state.networks().values().filter(|it| only.is_none_or(|only| only == it.id)) {
-            found.problems.extend(firewall::problems(state, leading, network, self.clock.tick()));
+            found.problems.extend(firewall::problems(state, leading, network, self.clock.heard()));
         }
         found
     }

@@ -12,13 +12,17 @@ use asterism_ovsdb::{
     SessionConfig,
     identity::{ServerIdentity, identify},
 };
-use futures::future::join_all;
+use futures::{StreamExt as _, stream};
+use tokio::time::sleep;
 
 use super::Writer;
 use crate::base::busy::run_blocking;
 
 /// A host that is still off delays its addition by this time.
 const ANSWER: Duration = Duration::from_millis(500);
+/// The handshakes share their thread with heartbeats. So few run at a time, and not for long.
+const AT_A_TIME: usize = 16;
+const ALL_ANSWERS: Duration = Duration::from_secs(2);
 
 impl Writer {
     pub async fn require_distinct_hosts(&self, operation: &Operation) -> Result<(), ApiError> {
@@ -55,7 +59,10 @@ impl Writer {
     async fn identify(&self, hosts: Vec<&Host>) -> Vec<(ServerIdentity, HostId)> {
         let tls = self.credentials.borrow().credentials.static_hosts.clone();
         let config = SessionConfig { tls, ..SessionConfig::default() };
-        let servers = join_all(hosts.iter().map(|host| identify(host.ovsdb.clone(), &config, ANSWER))).await;
+        let questions =
+            Vec::from_iter(hosts.iter().map(|host| identify(host.ovsdb.clone(), &config, ANSWER)));
+        let servers: Vec<_> =
+            stream::iter(questions).buffered(AT_A_TIME).take_until(sleep(ALL_ANSWERS)).collect().await;
         servers.into_iter().zip(hosts).filter_map(|(server, host)| Some((server?, host.id))).collect()
     }
 }

@@ -95,7 +95,8 @@ impl Historian {
 
     fn add_outages(&mut self, state: &NetworkState, view: &LeadingView, report: &mut Report) {
         let (directory, open) = (LazyCell::new(|| view.vm_directory()), &state.history().outages);
-        for (fault, change) in self.outages.update(state, &view.evidence, &self.timeouts, self.clock.tick()) {
+        for (fault, change) in self.outages.update(state, &view.evidence, &self.timeouts, self.clock.heard())
+        {
             match change {
                 OutageChange::Began { at, cause } => {
                     let outage =

@@ -3,13 +3,11 @@
 use std::{mem::take, pin::Pin, time::Duration};
 
 use anyhow::{Context as _, Result, bail, ensure};
+use asterism_deadline::timeout;
 use asterism_firewall::Meters;
 use asterism_openflow::{Decoded, FlowStats, Reply, Request, decode};
 use asterism_ovsdb::connection::Stream;
-use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf, split},
-    time::timeout,
-};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf, split};
 
 /// For an answer, and for each further part of a dump.
 const DEADLINE: Duration = Duration::from_secs(10);

@@ -9,8 +9,9 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, bail, ensure};
+use asterism_deadline::timeout;
 use asterism_model::{CertificateFingerprint, HostId, OvsdbEndpoint, chain, firewall_rows::datapath_owner};
-use asterism_ovsdb::Callback;
+use asterism_ovsdb::{Admission, Callback};
 use asterism_pki::tls::fingerprint;
 use openssl::{
     ssl::{Ssl, SslContext},
@@ -20,7 +21,7 @@ use tokio::{
     net::{TcpListener, TcpStream},
     sync::{Semaphore, watch},
     task::JoinSet,
-    time::{sleep, timeout},
+    time::sleep,
 };
 use tokio_openssl::SslStream;
 use tracing::{debug, info};
@@ -33,6 +34,8 @@ const DEFAULT_PORT: u16 = 6653;
 /// whose call is closed calls again.
 const MAX_GREETINGS: usize = 256;
 const GREETING_DEADLINE: Duration = Duration::from_secs(5);
+/// How long a call waits for the handshakes before it. Later, its switch may have hung up.
+const LONGEST_WAIT: Duration = Duration::from_secs(2);
 /// After a failed `accept`, for example without file descriptors.
 const PAUSE: Duration = Duration::from_millis(100);
 /// The first byte of TLS. That of OpenFlow is its version.
@@ -91,19 +94,20 @@ fn is_at(endpoint: &OvsdbEndpoint, source: IpAddr) -> bool {
 
 async fn accept(socket: TcpListener, callers: watch::Sender<Callers>) {
     let [for_hosts, for_others] = [(); 2].map(|()| Arc::new(Semaphore::new(MAX_GREETINGS)));
-    let mut calls = JoinSet::new();
+    let (mut calls, admission) = (JoinSet::new(), Admission::for_threads(1));
     loop {
         while calls.try_join_next().is_some() {}
         let Ok((stream, source)) = socket.accept().await else {
             sleep(PAUSE).await;
             continue;
         };
-        let (source, callers) = (source.ip().to_canonical(), callers.clone());
+        let (source, callers, admission) = (source.ip().to_canonical(), callers.clone(), admission.clone());
         let mut host = callers.borrow().host_at(source);
         let places = Arc::clone(if host.is_some() { &for_hosts } else { &for_others });
         let Ok(place) = places.try_acquire_owned() else { continue };
         calls.spawn(async move {
-            let admitted = timeout(GREETING_DEADLINE, admit(stream, source, &callers, &mut host)).await;
+            let admitted =
+                timeout(GREETING_DEADLINE, admit(stream, source, &callers, &admission, &mut host)).await;
             drop(place);
             let failure = admitted.ok().context("the greeting took too long").and_then(|it| it).err();
             let failure = failure.map(|error| format!("a call from {source} failed: {error}"));
@@ -122,10 +126,11 @@ async fn admit(
     stream: TcpStream,
     source: IpAddr,
     callers: &watch::Sender<Callers>,
+    admission: &Admission,
     suspect: &mut Option<HostId>,
 ) -> Result<()> {
     let tls = callers.borrow().tls.clone();
-    let ((connection, datapath_id), certificate) = greet(stream, tls).await?;
+    let ((connection, datapath_id), certificate) = greet(stream, tls, admission).await?;
     let (host, network) = datapath_owner(datapath_id);
     let bridge = callers.borrow().bridges.get(&(network, host)).cloned();
     let known = callers.borrow().hosts.get(&host).cloned();
@@ -151,6 +156,7 @@ async fn admit(
 async fn greet(
     stream: TcpStream,
     tls: Option<SslContext>,
+    admission: &Admission,
 ) -> Result<((Connection, u64), Option<CertificateFingerprint>)> {
     stream.set_nodelay(true)?;
     // Otherwise the kernel might deliver the commit of an abandoned connection much later.
@@ -161,6 +167,8 @@ async fn greet(
         return Ok((Connection::greet(Box::pin(stream)).await?, None));
     }
     let tls = tls.context("this controller has no usable certificate in `[ovsdb.tls]`")?;
+    // Signatures take turns, so that those who have theirs can finish in time.
+    ensure!(tokio::time::timeout(LONGEST_WAIT, admission.turn()).await.is_ok(), "the leader is busy");
     let mut stream = SslStream::new(Ssl::new(&tls)?, stream)?;
     if let Err(error) = Pin::new(&mut stream).accept().await {
         let reason = error.ssl_error().and_then(|stack| stack.errors().first()?.reason());

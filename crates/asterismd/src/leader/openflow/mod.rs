@@ -17,7 +17,7 @@ use asterism_pki::tls::server_context;
 use tokio::{
     runtime::Handle,
     sync::{mpsc, watch},
-    time::sleep,
+    time::{Instant, sleep_until},
 };
 use tracing::warn;
 
@@ -42,20 +42,21 @@ pub struct Switchboard {
     /// One for each local address from which a calling host is managed.
     listeners: BTreeMap<IpAddr, Result<Listener, String>>,
     deaf: BTreeMap<HostId, String>,
+    updated: Instant,
 }
 
 impl Switchboard {
     pub fn new(config: FirewallConfig, thread: Handle) -> Self {
         let (callers, failed_calls) = watch::channel(Callers::default());
         let (credentials, listeners, deaf) = Default::default();
-        Self { config, thread, callers, failed_calls, credentials, listeners, deaf }
+        Self { config, thread, callers, failed_calls, credentials, listeners, deaf, updated: Instant::now() }
     }
 
     /// Waits until an update would show something new. Cancel safe.
     pub async fn news(&mut self) {
         tokio::select! {
             _ = self.failed_calls.changed() => {}
-            () = sleep(RETRY), if self.listeners.values().any(Result::is_err) => {}
+            () = sleep_until(self.updated + RETRY), if self.listeners.values().any(Result::is_err) => {}
         }
     }
 
@@ -77,6 +78,7 @@ impl Switchboard {
         let hosts = BTreeSet::from_iter(bridges.keys().map(|(_, host)| *host));
         let hosts = hosts.into_iter().filter_map(|host| Some((host, session(host)?))).collect();
         self.deaf = self.listen(bridges, hosts);
+        self.updated = Instant::now();
     }
 
     /// Whether switches refuse our certificate as that of a server.

@@ -3,12 +3,13 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::Result;
+use asterism_deadline::timeout;
 use asterism_model::HostId;
 use asterism_openflow::Request;
 use asterism_planner::{Event, paths::PathNews, timing::TEST_SLOT};
 use tokio::{
     sync::{mpsc, oneshot},
-    time::{sleep, timeout},
+    time::sleep,
 };
 use tracing::debug;
 

@@ -59,7 +59,7 @@ impl Metrics {
         raft::fill(&mut sheet, &status, &view, self.replica.meters());
         raft::timeouts(&mut sheet, self.replica.timeouts());
         raft::agreement(&mut sheet, &self.compared.borrow());
-        work::fill(&mut sheet, leading, &self.counters);
+        work::fill(&mut sheet, leading, &self.counters, self.clock.tick());
         hosts::fill(&mut sheet, &targets, leading, &self.counters);
         paths::fill(&mut sheet, &view.state, leading, self.clock.tick());
         pools::fill(&mut sheet, &view.state, leading, &self.clock, &self.counters);

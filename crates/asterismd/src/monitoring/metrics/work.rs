@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use asterism_planner::Finding;
+use asterism_planner::{Finding, Tick};
 
 use super::{Counters, Sheet};
 use crate::leader::LeadingView;
@@ -17,7 +17,7 @@ const KINDS: [&str; 7] = [
     "no_vni",
 ];
 
-pub(super) fn fill(sheet: &mut Sheet, leading: Option<&LeadingView>, counters: &Counters) {
+pub(super) fn fill(sheet: &mut Sheet, leading: Option<&LeadingView>, counters: &Counters, now: Tick) {
     sheet.gauge(
         "asterism_leader_active",
         "1 while this controller leads and has claimed an epoch",
@@ -28,6 +28,12 @@ pub(super) fn fill(sheet: &mut Sheet, leading: Option<&LeadingView>, counters: &
         "On the leader: 1 if no plan and no change of a connected host is pending",
         [],
         leading.map(|leading| ([], f64::from(leading.is_at_rest))),
+    );
+    sheet.gauges(
+        "asterism_leader_backlog_seconds",
+        "On the leader: for how long work has waited for it without a break",
+        [],
+        leading.map(|leading| ([], leading.backlog(now).as_secs_f64())),
     );
     sheet.kept(
         "asterism_leaderships",

@@ -3,12 +3,13 @@
 use std::{error::Error, time::Duration};
 
 use asterism_api::{ApiError, FieldError, v1};
+use asterism_deadline::timeout;
 use asterism_model::{NetworkState, NodeId, chain};
 use asterism_ovsdb::SessionConfig;
 use asterism_planner::reach::{SAMPLE, Target};
 use asterism_raft::Replica;
 use futures::future::join_all;
-use tokio::{runtime::Handle, sync::watch, time::timeout};
+use tokio::{runtime::Handle, sync::watch};
 
 use super::{from_proto, to_proto};
 use crate::{

@@ -35,6 +35,8 @@ const SETTLE: Duration = Duration::from_secs(1);
 const HEAD_START: Duration = Duration::from_millis(500);
 /// The time for the messages to and from another controller.
 const TRANSIT: Duration = Duration::from_secs(2);
+/// The leader checks only the first targets itself, since each handshake takes CPU time from its work.
+const OWN_TARGETS: usize = 32;
 
 /// Works while this replica leads.
 pub struct Scout {
@@ -88,7 +90,8 @@ impl Scout {
                     // A restart may have changed its files.
                     let started = if connected.is_empty() { None } else { self.start_of(&member.peer).await };
                     let (_, mut survey) = known.filter(|(at, _)| *at == started).unwrap_or_default();
-                    let targets = survey.next_round(connected, clock.tick());
+                    let most = if member.peer.node == self.consensus.node { OWN_TARGETS } else { usize::MAX };
+                    let targets = survey.next_round(&connected[..connected.len().min(most)], clock.tick());
                     if !targets.is_empty() {
                         survey.record(self.ask(&member.peer, &targets).await.map(results), clock.tick());
                     }
@@ -223,10 +226,15 @@ impl Scout {
         targets
     }
 
-    /// Whether the leader has the target now; `None` before its first attempt has ended.
+    /// Whether the leader has the target now; `None` before its first attempt has ended, or while the target
+    /// waits to be read.
     fn has(&self, leading: &LeadingView, target: Target) -> Option<bool> {
         Some(match target {
-            Target::Host(host) => leading.lane(host).filter(|lane| !lane.is_untried())?.evidence.answers(),
+            Target::Host(host) => leading
+                .lane(host)
+                .filter(|lane| !lane.is_untried() && !lane.evidence.is_queued)?
+                .evidence
+                .answers(),
             Target::Xapi(pool) => matches!(leading.pools.get(&pool)?.session, PoolSession::Up { .. }),
             Target::TunnelSecret => self.checker.check_secret(&self.consensus.state()).is_ok(),
         })

@@ -112,6 +112,12 @@ impl LocalStatus {
             reach: Some(self.reach.borrow().clone()),
             isolation: Some(self.isolation.borrow().to_proto(&self.clock)),
             now_ms: now.0,
+            backlog_seconds: self
+                .view
+                .borrow()
+                .leading
+                .as_ref()
+                .map_or(0, |it| it.backlog(self.clock.tick()).as_secs()),
             disk: self.vitals.disk().map(|disk| v1::Disk {
                 size_bytes: disk.size,
                 free_bytes: disk.free,

@@ -111,7 +111,7 @@ impl Affected {
             self.scopes.insert(id, Scope::All);
             for members in [before, after] {
                 let Some(host) = members.get(id) else { continue };
-                for network in members.state().tunnel_owners().filter(|network| network.spans(host)) {
+                for network in members.state().tunnel_owners_at(id).filter(|network| network.spans(host)) {
                     if network.is_encrypted {
                         // Every other host of the network has a carrier to it.
                         members.of_network(network).for_each(|peer| self.add(peer.id, network.id));

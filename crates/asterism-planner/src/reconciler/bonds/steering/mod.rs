@@ -62,7 +62,7 @@ impl Steering {
             Scope::Networks(networks) => networks.iter().for_each(|id| self.schedule(*id, Some(host), at)),
             Scope::All => {
                 let Some(its) = context.state.hosts().get(&host) else { return };
-                for network in context.state.tunnel_owners().filter(|network| network.spans(its)) {
+                for network in context.state.tunnel_owners_at(its.id).filter(|network| network.spans(its)) {
                     self.schedule(network.id, Some(host), at);
                 }
             }

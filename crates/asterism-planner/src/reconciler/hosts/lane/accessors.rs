@@ -35,10 +35,6 @@ impl Lane {
         &self.postponed
     }
 
-    pub fn agenda(&self) -> &Scope {
-        &self.agenda
-    }
-
     pub fn conflicts(&self) -> &BTreeSet<Conflict> {
         &self.conflicts
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use asterism_model::{HostId, NetworkId};
 
 use super::{Lane, postponed::Postponed};
-use crate::scope::Scope;
+use crate::{Tick, scope::Scope};
 
 impl Lane {
     pub fn schedule(&mut self, scope: Scope) {
@@ -30,7 +30,35 @@ impl Lane {
         self.is_ready() && !self.agenda.is_empty()
     }
 
-    pub fn take_agenda(&mut self) -> Scope {
+    /// Whether it is ready, and has nothing to compare.
+    pub(super) fn is_compared(&self) -> bool {
+        self.is_ready() && self.agenda.is_empty() && !self.has_deferred()
+    }
+
+    pub fn defer(&mut self, scope: Scope) {
+        self.deferred.extend(scope);
+    }
+
+    pub fn has_deferred(&self) -> bool {
+        !self.deferred.is_empty()
+    }
+
+    pub fn admit_deferred(&mut self, now: Tick) {
+        if self.has_deferred() {
+            self.admitted_at = now;
+            self.agenda.extend(self.deferred.take());
+        }
+    }
+
+    /// With the deferred networks.
+    pub fn agenda(&self) -> Scope {
+        let mut all = self.agenda.clone();
+        all.extend(self.deferred.clone());
+        all
+    }
+
+    pub fn take_agenda(&mut self, now: Tick) -> Scope {
+        self.admit_deferred(now);
         self.agenda.take()
     }
 

@@ -51,6 +51,10 @@ pub struct Lane {
     holding: Holding,
     /// The networks to compare when the lane is ready.
     agenda: Scope,
+    /// Further ones, which wait for the host's turn or for any other comparison.
+    deferred: Scope,
+    /// When it last had its turn.
+    admitted_at: Tick,
     postponed: Postponed,
     /// Conflicts with foreign rows.
     conflicts: BTreeSet<Conflict>,
@@ -77,6 +81,8 @@ impl Lane {
             sent_revision: 0,
             holding: Holding::default(),
             agenda: Scope::All,
+            deferred: Scope::none(),
+            admitted_at: Tick::default(),
             postponed: Postponed::default(),
             conflicts: BTreeSet::new(),
             awaits_pool: BTreeMap::new(),
@@ -94,7 +100,7 @@ impl Lane {
     /// other hosts.
     pub fn is_settled(&self) -> bool {
         let Postponed { leaving, steered, .. } = &self.postponed;
-        self.is_ready() && self.agenda.is_empty() && leaving.is_empty() && steered.is_empty()
+        self.is_compared() && leaving.is_empty() && steered.is_empty()
     }
 
     /// Whether there was neither a picture nor a failure yet.
@@ -116,8 +122,14 @@ impl Lane {
         let has_new_carriers = rows::carriers_of(&picture) != carriers_before;
         let agreeing_since = if has_new_carriers { Some(now) } else { self.evidence.agreeing_since };
         // A host with a new picture is alive.
-        let mut evidence =
-            HostEvidence { session, paths, agreeing_since, given_up: None, ..self.evidence.clone() };
+        let mut evidence = HostEvidence {
+            session,
+            paths,
+            agreeing_since,
+            given_up: None,
+            is_queued: false,
+            ..self.evidence.clone()
+        };
         self.lags_since = picture.lags.then(|| self.lags_since.unwrap_or(now));
         if self.picture.as_ref().is_some_and(|before| rows::is_rebuilt(before, &picture)) {
             evidence.rebuilt_at = Some(now);
@@ -247,9 +259,14 @@ impl Lane {
         self.agenda = Scope::All;
     }
 
+    pub fn mark_queued(&mut self) {
+        self.evidence.is_queued = !self.evidence.answers();
+    }
+
     /// The session is lost. Returns whether this is new.
     pub fn lose_session(&mut self, why: String, now: Tick) -> bool {
         self.given_up_alive = None;
+        self.evidence.is_queued = false;
         self.was_ready = self.is_exact();
         self.phase = Phase::Disconnected;
         self.is_confirmed = false;

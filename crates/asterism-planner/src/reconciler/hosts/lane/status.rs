@@ -33,6 +33,8 @@ pub struct LaneStatus {
     pub settled_at: Option<u64>,
     /// The networks in which it waits for other hosts; `None` while it has something to compare or write.
     pub waits_in: Option<BTreeSet<NetworkId>>,
+    /// When it last had its turn for new networks; `None` while other hosts get them first.
+    pub admitted_at: Option<Tick>,
     pub postponed: Postponed,
     pub conflicts: Vec<String>,
     /// Networks whose bridge the pool still has to create on this host, and since when.
@@ -73,7 +75,8 @@ impl Lane {
             is_exact: self.is_exact(),
             lags_since: self.lags_since,
             settled_at: (self.is_settled() && waits.is_empty()).then_some(revision),
-            waits_in: (self.is_ready() && self.agenda.is_empty()).then_some(waits),
+            waits_in: self.is_compared().then_some(waits),
+            admitted_at: (!self.has_deferred()).then_some(self.admitted_at),
             postponed: self.postponed.clone(),
             conflicts: self.conflicts.iter().map(ToString::to_string).collect(),
             awaits_pool: self.awaits_pool.clone(),

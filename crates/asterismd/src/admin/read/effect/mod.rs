@@ -50,7 +50,7 @@ impl Reader {
         let (mut index, mut all_silent) = (None, BTreeSet::new());
         let mut indirect = BTreeMap::new();
         if let Some(leading) = &shown.leading {
-            let plan = || plan(next, &leading.evidence, &self.timeouts, self.clock.tick());
+            let plan = || plan(next, &leading.evidence, &self.timeouts, self.clock.heard());
             effect.warnings.extend(new_vlans(state, leading, &changes));
             effect.warnings.extend(slowdown::warning(state, next, plan));
             effect.warnings.extend(paths::kept_roles(state, next, plan));

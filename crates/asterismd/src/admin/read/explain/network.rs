@@ -24,7 +24,7 @@ impl Reader {
         let leading = shown.leading.as_ref();
         let evidence: Evidence = leading.map(|leading| leading.evidence.clone()).unwrap_or_default();
         let explained =
-            asterism_planner::explain(state, network.id, &evidence, &self.timeouts, self.clock.tick());
+            asterism_planner::explain(state, network.id, &evidence, &self.timeouts, self.clock.heard());
         let Some(explained) = explained else { return Vec::new() };
         let mut findings = Vec::from_iter(mesh::conversion_finding(state, leading, network));
         if mesh::is_mesh(state, network) {
@@ -38,7 +38,7 @@ impl Reader {
         findings.extend(left_out_findings(state, network));
         findings.extend(encryption_finding(state, network));
         findings.push(bfd_finding(state, &explained));
-        findings.extend(paths::of_network(state, &evidence.measured, network, self.clock.tick()));
+        findings.extend(paths::of_network(state, &evidence.measured, network, self.clock.heard()));
         findings.extend(mtu_finding(state, network));
         findings.extend(ipsec_mtu_finding(state, network));
         findings.extend(explained.findings.iter().map(|text| statement("planner", text.clone())));

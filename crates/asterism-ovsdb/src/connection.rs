@@ -139,8 +139,8 @@ impl Dialer {
         }
     }
 
-    /// Waits for admission once the host has accepted the connection, so dead hosts stand in no queue. If that
-    /// takes long, it calls `on_queued`, and later dials again.
+    /// Waits for admission once the host has accepted the connection, so dead hosts stand in no queue. If
+    /// that takes long, it calls `on_queued`, and later dials again.
     pub(crate) async fn dial_in_turn(
         &self,
         admission: &Admission,

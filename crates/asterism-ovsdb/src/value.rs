@@ -168,7 +168,7 @@ mod tests {
         prop_oneof![
             any::<i64>().prop_map(Atom::Integer),
             any::<bool>().prop_map(Atom::Boolean),
-            ".{0,6}|set|map|uuid".prop_map(Atom::String),
+            ".{0,6}|set|map|uuid".prop_map(|text| Atom::String(text.into())),
             any::<u128>().prop_map(|number| Atom::Uuid(RowUuid(number))),
             (-1e3..1e3f64)
                 .prop_filter("no integer", |real| real.fract() != 0.0)

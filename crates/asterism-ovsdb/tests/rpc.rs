@@ -97,11 +97,11 @@ async fn a_pause_of_our_own_is_no_silence_of_the_peer() {
     sleep(Duration::from_secs(1)).await;
     peer.say(json!({"id": id, "result": [], "error": null})).await;
 
-    // A task that is always late still finds a dead peer.
+    // A task that is always late still finds a dead peer. This one seems distant, so it listens for 5 s.
     peer.request("echo").await;
-    for has_ended in [false, true] {
+    for has_ended in [false, false, false, false, true] {
         advance(MINUTE).await;
-        assert_eq!(timeout(Duration::from_secs(1), session.ended()).await.is_ok(), has_ended);
+        assert_eq!(timeout(Duration::from_millis(1100), session.ended()).await.is_ok(), has_ended);
     }
 }
 

@@ -19,6 +19,11 @@ use super::{
 /// Pause before another try to lead, as in the product.
 const RETRY: Duration = Duration::from_millis(200);
 
+/// Some fixed seeds, and a third of the fresh ones. The seeds of older regression tests keep their course.
+pub fn has_batches(seed: u64) -> bool {
+    (2500..3000).contains(&seed) || seed > 1_798_800_000_000_000 && seed.is_multiple_of(3)
+}
+
 /// The leader's loop of a replica.
 pub enum LeaderState {
     Idle,

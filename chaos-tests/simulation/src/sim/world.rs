@@ -172,7 +172,7 @@ impl World {
             ageing,
             has_many_vms,
             has_firewalls: super::firewalls::stream(seed, 0, options).is_some(),
-            has_batches: seed > 1000 && seed.is_multiple_of(3),
+            has_batches: super::leader_state::has_batches(seed),
             last_mac: 0,
             addresses: BTreeMap::new(),
             sides: Vec::new(),

@@ -64,7 +64,7 @@ impl Planning {
         self.findings().iter().any(Finding::waits_for_links)
     }
 
-    /// Whether the last plan has considered this state, and all evidence but that of [`Self::unplanned_hosts`].
+    /// Whether the last plan has considered this state, and all evidence but that of the unplanned hosts.
     pub fn is_current(&self, state: &NetworkState) -> bool {
         !self.has_unplanned_news && self.plan.as_ref().is_some_and(|plan| plan.based_on == state.revision())
     }

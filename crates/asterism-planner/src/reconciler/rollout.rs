@@ -27,8 +27,10 @@ pub struct Rollout {
 impl Rollout {
     pub fn enqueue(&mut self, lanes: &mut Lanes, host: HostId, scope: Scope) {
         let Some(lane) = lanes.get_mut(host) else { return };
+        if self.running.contains_key(&host) {
+            return lane.schedule(scope);
+        }
         self.waiting.extend((!lane.has_deferred()).then_some(host));
-        self.running.remove(&host);
         lane.defer(scope);
     }
 

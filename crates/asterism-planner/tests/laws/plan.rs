@@ -94,6 +94,7 @@ fn host_evidence(hosts: Vec<HostId>) -> impl Strategy<Value = HostEvidence> {
     let agreeing_since = prop_oneof![3 => Just(None), 1 => tick().prop_map(Some)];
     (session, paths, agreeing_since, any::<bool>(), blocked, blocked_networks).prop_map(
         |(session, paths, agreeing_since, is_down_in_pool, blocked, blocked_networks)| HostEvidence {
+            is_queued: false,
             agreeing_since,
             rebuilt_at: None,
             flaps: FlapDamping::default(),

@@ -102,7 +102,7 @@ fn few_hosts_get_a_new_network_at_a_time_and_a_repair_does_not_wait_for_them() {
     assert_eq!(hold_orders(&mut world), (1..=32).map(HostId).chain(repaired).collect());
 
     world.pass(SECOND / 2);
-    assert_eq!(hold_orders(&mut world).len(), 42, "hosts that do not answer give way");
+    assert_eq!(hold_orders(&mut world).len(), 34 + 4, "hosts that do not answer give way to a few more");
     set_alive(&mut world, dead, true);
     world.settle();
     assert!(found(&world, None).problems.iter().all(|it| it.severity == Severity::Note));

@@ -1,7 +1,7 @@
 //! Measures how far the leader lags behind its hosts (ADR 60).
 //!
-//! A pulse stands in the same queues as their pictures. When it has passed them, the loop's inbox has all that
-//! had arrived before the pulse began.
+//! A pulse stands in the same queues as their pictures. When it has passed them, the loop's inbox has all
+//! that had arrived before the pulse began.
 
 use std::time::Duration;
 

@@ -195,7 +195,7 @@ impl Flushes {
     }
 }
 
-/// Whether a host waits for its turn to get its first tunnels. Each such host would cause another flush of all.
+/// Whether a host waits for its turn to get its first tunnels. Each would cause another flush of all.
 fn is_being_built(state: &NetworkState, lanes: &Lanes, network: NetworkId) -> bool {
     let hosts = state.network_or_trunk(network).into_iter().flat_map(|owner| state.participants_of(owner));
     let mut waiting =

@@ -116,7 +116,7 @@ measure_firewalls() {
 measure_paths() {
     find_programs && chaos-tests/lab/sick-center.sh || return
     local part status=0
-    for part in own shared root kernel "idle ${ROUNDS:-3}" "calm ${ROUNDS:-30}"; do
+    for part in own shared root kernel "idle ${ROUNDS:-3}" "calm ${ROUNDS:-30}" "flood ${ROUNDS:-8}"; do
         # shellcheck disable=SC2086
         case $part in
             kernel) chaos-tests/kernel/run.sh sick ;;

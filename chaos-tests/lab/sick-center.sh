@@ -4,7 +4,8 @@
 #   sick-center.sh own|shared|root    prints rows: TCP through a sick center with such tunnels, or the root of two pools
 #   sick-center.sh                    prints their header
 #   sick-center.sh idle ROUNDS        compares the CPU time of idle switches with and without the tests
-#   sick-center.sh calm MINUTES       fails on a move or a critical alarm, while VMs saturate the center at times
+#   sick-center.sh calm MINUTES       fails on a move or a critical alarm, while TCP saturates the center at times
+#   sick-center.sh flood MINUTES      the same with UDP that has no limit
 set -euo pipefail
 
 inside=$(realpath "$(dirname "$0")/../kernel/inside")
@@ -19,8 +20,9 @@ main() {
         own | shared) start p1/h3 p1/h4 --tunnels "$1" && measure_defects "$1 tunnels" p1/h1 p1h1t ;;
         root) pools=2 && start p1/h2 p2/h2 --pool p2 && measure_defects "root of two pools" p1/h1 p1h1t ;;
         "idle "[1-9]*) start p1/h3 p1/h4 && compare_idle "$2" ;;
-        "calm "[1-9]*) start p1/h3 p1/h4 && stay_calm "$2" ;;
-        *) echo "unknown arguments \`$*\`: expected own, shared, root, idle ROUNDS or calm MINUTES" >&2 && exit 2 ;;
+        "calm "[1-9]*) start p1/h3 p1/h4 && stay_calm "$2" TCP --parallel 8 --congestion cubic ;;
+        "flood "[1-9]*) start p1/h3 p1/h4 && stay_calm "$2" UDP --udp --bitrate 0 --length 1400 ;;
+        *) echo "unknown arguments \`$*\`: expected own, shared, root, idle ROUNDS, calm or flood MINUTES" >&2 && exit 2 ;;
     esac
 }
 
@@ -61,23 +63,19 @@ switch_time() {
         awk '{ sum += $1 } END { printf "%.0f\n", sum / 1e6 }'
 }
 
-# The minutes take turns: eight TCP streams, no traffic, UDP without a limit, no traffic.
+# stay_calm MINUTES LABEL IPERF3_OPTION...: one minute in four has traffic.
 stay_calm() {
     local minute known moves alarms
     lab exec server -- iperf3 --server --port 5202 >/dev/null 2>&1 &
     sleep 1
     known=$(asterctl events | wc -l)
     for minute in $(seq "$1"); do
-        case $((minute % 4)) in
-            1) saturate --parallel 8 --congestion cubic ;;
-            3) saturate --udp --bitrate 0 --length 1400 ;;
-            *) sleep 60 ;;
-        esac
+        if ((minute % 4 == 1)); then saturate "${@:3}"; else sleep 60; fi
     done
     asterctl events | tail -n +$((known + 1)) | tee "$work/events" >&2
     moves=$(grep -cE 'star-center|standby' "$work/events" || true)
     alarms=$(grep -ci critical "$work/events" || true)
-    echo "$1 minutes without faults, half of them saturated: $moves events about roles, $alarms critical alarms"
+    echo "$1 minutes without faults, a quarter saturated by $2: $moves events about roles, $alarms critical alarms"
     ((moves + alarms == 0))
 }
 

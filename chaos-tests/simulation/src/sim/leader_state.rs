@@ -245,6 +245,8 @@ impl World {
     pub fn stop_leading(&mut self, replica: usize, generation: u64) {
         let now = self.tick();
         let Some(leading) = self.leading(replica, generation) else { return };
+        // The daemon drops a batch that it is still collecting, so that batch has no actions.
+        while leading.is_in_batch && leading.reconciler.poll_action().is_some() {}
         leading.reconciler.handle(Event::Deposed, now);
         let is_silent =
             leading.reconciler.poll_action().is_none() && leading.reconciler.poll_deadline().is_none();

@@ -68,6 +68,8 @@ fn without_a_leader_open_pins_the_first_address_of_a_new_port() {
         guarded.lab.wait_for_revalidation()?;
         assert!(!guarded.reaches_db("near", REFUSED)?);
         guarded.use_mac_of("near", "near")?;
+        // It moved under the other address, and no leader saw that. So its former host still expects it.
+        guarded.announce("near")?;
         guarded.check()
     });
 }

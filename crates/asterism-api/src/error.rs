@@ -3,6 +3,7 @@
 use asterism_model::{
     NodeId, Refusal,
     config::{ConfigError, Resource},
+    exclusions::UNSHARED_GATEWAY,
 };
 use tonic::{Code, Status};
 
@@ -15,8 +16,8 @@ use crate::{
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
     /// The state refused it; nothing changed.
-    #[error(transparent)]
-    Refused(#[from] Refusal),
+    #[error("{0}{remedy}", remedy = remedy(.0))]
+    Refused(Refusal),
     /// A field is malformed; nothing was proposed.
     #[error(transparent)]
     Invalid(#[from] FieldError),
@@ -109,6 +110,21 @@ impl From<ConfigError> for ApiError {
             }
             ConfigError::Refused(refusal) => refusal.into(),
         }
+    }
+}
+
+impl From<Refusal> for ApiError {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+/// What the refusal itself can't say, since older replicas must record the same text.
+fn remedy(refusal: &Refusal) -> &'static str {
+    if refusal.to_string().contains(UNSHARED_GATEWAY) {
+        "; gateways can share tunnels after `asterctl upgrade finalize`"
+    } else {
+        ""
     }
 }
 

@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     BondMode, CompactString, HostId, LinkEnd, NetworkId, PluginPort, RowUuid, TargetBridge, TargetPort,
-    Tunnel, VlanPlace, XapiUuid, firewall_rows::ControllerChange, path_bridge::PathBridgeChange,
-    vlan_probe::ProbeChange,
+    Tunnel, VlanPlace, XapiUuid, firewall_rows::ControllerChange, gateway_bridge::GatewayBridgeChange,
+    path_bridge::PathBridgeChange, vlan_probe::ProbeChange,
 };
 
 /// The changes of one host, applied as one OVSDB transaction. It names only our rows, except for rows of an
@@ -21,6 +21,8 @@ pub struct HostDiff {
     pub add_ports: Vec<PortAddition>,
     pub remove_ports: Vec<PortRemoval>,
     pub add_vlan_ports: Vec<(NetworkId, VlanPlace)>,
+    /// Branches are removed by `remove_ports`.
+    pub change_gateway_bridges: Vec<GatewayBridgeChange>,
     /// Their ends are removed by `remove_ports`.
     pub change_probes: Vec<ProbeChange>,
     /// Each member with its trunk. Their bridges exist, or are in `add_bridges`.
@@ -50,6 +52,7 @@ impl HostDiff {
             add_ports: Vec::new(),
             remove_ports: Vec::new(),
             add_vlan_ports: Vec::new(),
+            change_gateway_bridges: Vec::new(),
             change_probes: Vec::new(),
             add_trunk_links: Vec::new(),
             flush_link_ends: Vec::new(),
@@ -87,6 +90,7 @@ impl HostDiff {
             + self.add_ports.len()
             + self.remove_ports.len()
             + self.add_vlan_ports.len()
+            + self.change_gateway_bridges.len()
             + self.change_probes.len()
             + 2 * self.add_trunk_links.len()
             + self.flush_link_ends.len()

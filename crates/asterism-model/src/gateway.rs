@@ -1,7 +1,8 @@
 //! The gateway from a private network to a VLAN: what an operator asks for, and its rows on a host.
 //!
 //! A gateway host has a pair of patch interfaces. The *patch* is a member of the network's uplink port. Its
-//! peer is the *VLAN port*, an access port of a bridge that is not ours.
+//! peer is the *VLAN port*, an access port of a bridge that is not ours. Shared tunnels have a
+//! [bridge](crate::gateway_bridge) between the two.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -122,6 +123,13 @@ impl NetworkState {
         Some((self.pool_named(&gateway.pool)?.id, gateway))
     }
 
+    /// The gateways that use these tunnels, each with its network.
+    pub fn gateways_over(&self, owner: NetworkId) -> impl Iterator<Item = (NetworkId, &Gateway)> + Clone {
+        let has_any = self.network_or_trunk(owner).is_some_and(|owner| owner.gateway.is_some());
+        let members = has_any.then(|| self.members_of(owner)).into_iter().flatten();
+        members.filter_map(|network| Some((network.id, network.gateway.as_ref()?)))
+    }
+
     /// The recorded inventory of a gateway's pool.
     pub fn inventory_for(&self, gateway: &Gateway) -> Option<&PoolInventory> {
         self.pool_named(&gateway.pool)?.xapi()?.inventory.as_ref()
@@ -137,6 +145,7 @@ impl NetworkState {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TargetVlan {
     pub network: NetworkId,
+    pub trunk: Option<NetworkId>,
     pub gateway: Gateway,
     /// See [`Gateway::change_in`].
     pub change: Option<String>,

@@ -162,6 +162,7 @@ features! {
     3 as NUMBERED_BRIDGES, "bridge names that end in a digit", |_| false;
     5 as DIFFERENCES, "old and new values in events and the audit trail", |_| false;
     5 as EVENTS_BY_TIMELINE, "numbers of events that a restore does not repeat", |_| false;
+    6 as SHARED_GATEWAYS, "gateways on shared tunnels", |_| false;
     5 as KEPT_DRAINS, "hosts that stay drained when their removal is undone", |_| false;
 }
 

@@ -9,6 +9,7 @@ use crate::{
     SiteBridge, StateVersion, StoredFence, TextMap, TrunkLink, VlanPort, Vni, XapiUuid,
     firewall_rows::ObservedFirewall,
     gateway::patch_name,
+    gateway_bridge::TrunkGateways,
     path_bridge::ObservedPathBridge,
     vlan_probe::{ObservedProbe, ProbeBridge, ProbeId},
 };
@@ -61,6 +62,9 @@ pub struct ObservedHost {
     pub site_bridges: BTreeMap<RowUuid, SiteBridge>,
     #[serde(default)]
     pub vlan_ports: BTreeMap<NetworkId, VlanPort>,
+    /// By trunk. Their rows are not listed in `bridges` or `vlan_ports`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub trunk_gateways: BTreeMap<NetworkId, TrunkGateways>,
     /// Ordered by id. Their ports are not listed in `bridges`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub vlan_probes: Vec<ObservedProbe>,

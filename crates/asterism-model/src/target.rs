@@ -40,8 +40,8 @@ pub struct TargetBridge {
     pub mtu: u16,
     /// Whether the bridge passes guests' link-local frames, such as those of spanning tree.
     pub forwards_bpdus: bool,
-    /// Set if, and only if, its uplink port has a patch.
-    pub vlan: Option<TargetVlan>,
+    /// Where the patch of its uplink port leads: to one VLAN for each network that uses these tunnels.
+    pub vlans: Vec<TargetVlan>,
     pub probes: Option<Box<TargetProbes>>,
     /// The [trunk](crate::trunk) that the bridge has a link to. It has no ports then.
     pub trunk: Option<NetworkId>,

@@ -111,23 +111,8 @@ impl Side {
     }
 }
 
-impl PrivateNetwork {
-    /// Why it needs its own tunnels.
-    pub fn obstacle_to_sharing(&self) -> Option<&'static str> {
-        if self.adoption.is_some() {
-            Some("an adopted network keeps the tunnels of Xen Orchestra")
-        } else if self.requested_vni.is_some() {
-            Some("it has a fixed VNI, but shared tunnels have one VNI for all networks")
-        } else if self.gateway.is_some() {
-            Some("a gateway needs a root and a standby of its own")
-        } else {
-            None
-        }
-    }
-}
-
 impl NetworkState {
-    /// Each has the name of its oldest member, and the settings of all.
+    /// Each has the name of its oldest member, and the settings of all. Its gateway names only the pool of theirs.
     pub fn trunks(&self) -> &BTreeMap<NetworkId, PrivateNetwork> {
         &self.trunks
     }

@@ -33,15 +33,19 @@ pub(crate) fn site_bridges(replica: &Replica) -> BTreeMap<RowUuid, SiteBridge> {
         SiteBridge {
             name: bridge.text("name").to_owned(),
             datapath_type: bridge.text("datapath_type").to_owned(),
-            accepts_bpdus: bridge.get("other_config", BPDU_KEY) == Some("true")
-                || bridge.boolean("stp_enable")
-                || bridge.boolean("rstp_enable"),
+            accepts_bpdus: accepts_bpdus(bridge),
             is_secure: bridge.text("fail_mode") == "secure",
             nics: without_guests(interfaces(&NIC_KINDS)),
             internals: interfaces(&["internal"]),
         }
     };
     foreign_bridges(replica).map(|(uuid, bridge)| (uuid, read(bridge))).collect()
+}
+
+pub(crate) fn accepts_bpdus(bridge: &Row) -> bool {
+    bridge.get("other_config", BPDU_KEY) == Some("true")
+        || bridge.boolean("stp_enable")
+        || bridge.boolean("rstp_enable")
 }
 
 /// Containers and OpenNebula's VMs have no ids. But a veth device without a tag, or without a NIC beside it,
@@ -100,11 +104,13 @@ pub(crate) fn vlan_ports(replica: &Replica) -> BTreeMap<NetworkId, VlanPort> {
 
 /// The network whose correct VLAN port this is.
 pub(crate) fn vlan_port_of(replica: &Replica, bridge: &Row, port: &Row) -> Option<NetworkId> {
-    let network = network(port)?;
+    network(port).filter(|id| is_vlan_port(replica, bridge, port, &vlan_port_name(*id), &patch_name(*id)))
+}
+
+pub(crate) fn is_vlan_port(replica: &Replica, bridge: &Row, port: &Row, name: &str, peer: &str) -> bool {
     let gets_multicast =
         !bridge.boolean("mcast_snooping_enable") || port.get("other_config", FLOOD_KEY) == Some("true");
-    (gets_multicast && is_access_patch(replica, port, &vlan_port_name(network), &patch_name(network)))
-        .then_some(network)
+    gets_multicast && is_access_patch(replica, port, name, peer)
 }
 
 pub(crate) fn is_access_patch(replica: &Replica, port: &Row, name: &str, peer: &str) -> bool {

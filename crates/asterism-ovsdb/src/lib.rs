@@ -26,6 +26,7 @@ pub mod fencing;
 mod firewall;
 mod forwarding;
 mod gateway;
+mod gateway_bridge;
 mod guests;
 pub mod host_session;
 mod host_task;

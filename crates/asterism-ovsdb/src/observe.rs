@@ -21,6 +21,7 @@ use crate::{
     firewall::{is_secured_by_others, with_firewalls},
     forwarding::{largest_mtu, needs_reset, settings},
     gateway::{is_patch, runs_bfd, site_bridges, vlan_port_of, vlan_ports},
+    gateway_bridge::{branch_of, served_trunk, trunk_gateways},
     guests::guest,
     path_bridge::{is_path_bridge, path_bridge},
     plugin::{known_name, plugin_ports, pool_bridges, pool_networks},
@@ -47,7 +48,8 @@ pub fn observe(replica: &Replica, schema: &Schema, picture: u64) -> Option<Obser
         knows_protected: schema.has(Table::Port, "protected"),
         knows_modes: BOND_COLUMNS.into_iter().all(|column| schema.has(Table::Port, column)),
     };
-    let bridges = replica.rows(Table::Bridge).filter(|(_, row)| !is_path_bridge(row));
+    let bridges =
+        replica.rows(Table::Bridge).filter(|(_, row)| !is_path_bridge(row) && served_trunk(row).is_none());
     let bridges: Vec<_> = bridges.map(|(uuid, row)| (uuid, view.bridge(row))).collect();
     let ovs_version = Some(row.text("ovs_version")).filter(|version| !version.is_empty());
     let picture = ObservedHost {
@@ -69,6 +71,7 @@ pub fn observe(replica: &Replica, schema: &Schema, picture: u64) -> Option<Obser
         pool_bridges: pool_bridges(replica),
         site_bridges: site_bridges(replica),
         vlan_ports: vlan_ports(replica),
+        trunk_gateways: trunk_gateways(replica),
         vlan_probes: vlan_probes(replica, schema),
         probe_bridge: probe_bridge(replica),
         path_bridge: path_bridge(replica),
@@ -211,9 +214,12 @@ pub fn carried(bridge: &Row) -> Option<(NetworkId, BridgeOwner)> {
     }
 }
 
-/// Whether a bridge carries neither a network nor our probes or test packets.
+/// Whether a bridge carries neither a network nor our gateways, probes or test packets.
 pub(crate) fn is_of_site(bridge: &Row) -> bool {
-    carried(bridge).is_none() && !is_probe_bridge(bridge) && !is_path_bridge(bridge)
+    carried(bridge).is_none()
+        && !is_probe_bridge(bridge)
+        && !is_path_bridge(bridge)
+        && served_trunk(bridge).is_none()
 }
 
 struct View<'a> {
@@ -253,7 +259,10 @@ impl View<'_> {
             ports: ports
                 .into_iter()
                 .filter(|(_, port)| {
-                    is_ours(port) && member_of_end(port).is_none() && probe_of(port).is_none()
+                    is_ours(port)
+                        && member_of_end(port).is_none()
+                        && probe_of(port).is_none()
+                        && branch_of(port).is_none()
                 })
                 .filter(|(_, port)| network.is_some() || vlan_port_of(self.replica, row, port).is_none())
                 .map(|(uuid, port)| (uuid, self.port(row, port)))

@@ -57,6 +57,7 @@ impl Table {
             Self::Bridge => &[
                 "controller",
                 "fail_mode",
+                "flood_vlans",
                 "mcast_snooping_enable",
                 "mirrors",
                 "other_config",

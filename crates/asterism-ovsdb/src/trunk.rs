@@ -65,16 +65,13 @@ fn correct_trunk(replica: &Replica, member: NetworkId, ends: &[End<'_>]) -> Opti
     let own = carried(trunk_bridge)
         .filter(|(id, _)| *id == member && is_tunnel_bridge(member, trunk_bridge.text("name")));
     let trunk = own.map(|_| member).or_else(|| holder(trunk_bridge).filter(|id| is_trunk(*id)))?;
-    let is_untagged = |bridge: &Row, port: &Row| {
-        port.integers("trunks").next().is_none() && !needs_reset(replica, bridge, port)
-    };
     let [inner_name, outer_name] = Side::BOTH.map(|side| side.name(member, trunk));
     let is_correct = holder(own_bridge) == Some(member)
         && is_plain_patch(replica, inner, &inner_name, &outer_name)
         && is_plain_patch(replica, outer, &outer_name, &inner_name)
-        && is_untagged(own_bridge, inner)
+        && is_untagged(replica, own_bridge, inner)
         && if trunk == member {
-            is_untagged(trunk_bridge, outer)
+            is_untagged(replica, trunk_bridge, outer)
         } else {
             adds_tag(trunk_bridge, outer, tag_of(member).into())
         };
@@ -87,7 +84,11 @@ pub(crate) fn holder(bridge: &Row) -> Option<NetworkId> {
     (owner == BridgeOwner::Adopted || bridge.text("name") == bridge_name(id)).then_some(id)
 }
 
-fn adds_tag(bridge: &Row, port: &Row, tag: i64) -> bool {
+pub(crate) fn is_untagged(replica: &Replica, bridge: &Row, port: &Row) -> bool {
+    port.integers("trunks").next().is_none() && !needs_reset(replica, bridge, port)
+}
+
+pub(crate) fn adds_tag(bridge: &Row, port: &Row, tag: i64) -> bool {
     port.text("vlan_mode") == TAGGING_MODE
         && port.integer("tag") == Some(tag)
         && port.integers("trunks").eq([tag])
@@ -96,7 +97,7 @@ fn adds_tag(bridge: &Row, port: &Row, tag: i64) -> bool {
         && !lacks_snooping_keys(bridge, port)
 }
 
-fn is_plain_patch(replica: &Replica, port: &Row, name: &str, peer: &str) -> bool {
+pub(crate) fn is_plain_patch(replica: &Replica, port: &Row, name: &str, peer: &str) -> bool {
     let mut interfaces = replica.referred(port, "interfaces", Table::Interface);
     port.text("name") == name
         && !port.boolean("protected")

@@ -171,7 +171,7 @@ pub fn bridge(network: u32, peers: &[u32]) -> TargetBridge {
         trunk: None,
         firewall: None,
         ports: peers.iter().map(|peer| port(network, *peer)).map(|port| (port.name.clone(), port)).collect(),
-        vlan: None,
+        vlans: Vec::new(),
         probes: None,
     }
 }

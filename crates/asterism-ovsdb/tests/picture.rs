@@ -145,6 +145,7 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
         vlan_ports: BTreeMap::new(),
         vlan_probes: Vec::new(),
         probe_bridge: None,
+        trunk_gateways: BTreeMap::new(),
         path_bridge: None,
     }
 }

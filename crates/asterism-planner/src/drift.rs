@@ -4,6 +4,7 @@ use asterism_model::{
     HostDiff, HostId, NetworkId, ObservedHost,
     firewall_rows::{ControllerChange, ControllerStep, tunnel_bridge_name},
     gateway::{patch_name, vlan_port_name},
+    gateway_bridge::{GatewayBridgeChange, gateway_bridge_name},
     path_bridge::{PATH_BRIDGE, PathBridgeChange},
     target::bridge_name,
     trunk::tag_of,
@@ -48,6 +49,19 @@ fn probe_line(change: &ProbeChange) -> String {
     }
 }
 
+fn gateway_line(change: &GatewayBridgeChange) -> String {
+    match change {
+        GatewayBridgeChange::AddBridge { trunk, .. } => format!("+ bridge {}", gateway_bridge_name(*trunk)),
+        GatewayBridgeChange::RemoveBridge { trunk, .. } => {
+            format!("- bridge {}", gateway_bridge_name(*trunk))
+        }
+        GatewayBridgeChange::AddBranch(id, place) => {
+            format!("+ port {} on {}", id.names()[1], place.bridge_name)
+        }
+        GatewayBridgeChange::Beacon(id, _) => format!("~ interface {}", id.names()[0]),
+    }
+}
+
 fn link_line(member: NetworkId, trunk: NetworkId) -> String {
     if member == trunk {
         return format!("+ patch ports to {}", tunnel_bridge_name(member));
@@ -83,6 +97,7 @@ pub fn lines(diff: &HostDiff) -> Vec<String> {
             .iter()
             .map(|(network, it)| format!("+ port {} on {}", vlan_port_name(*network), it.bridge_name)),
     );
+    lines.extend(diff.change_gateway_bridges.iter().map(gateway_line));
     lines.extend(diff.change_probes.iter().map(probe_line));
     lines.extend(diff.change_path_bridge.iter().map(|change| match change {
         PathBridgeChange::Write(_) => format!("~ bridge {PATH_BRIDGE}"),

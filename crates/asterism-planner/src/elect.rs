@@ -7,13 +7,12 @@
 use std::collections::BTreeMap;
 
 use asterism_model::{
-    Cause, Gateway, Host, HostId, NetworkId, NetworkState, PoolAttachment, PoolId, Star, Uplinks,
-    pool::Standing,
+    Cause, Host, HostId, NetworkId, NetworkState, PoolAttachment, PoolId, Star, Uplinks, pool::Standing,
 };
 
 use crate::{
     Evidence, HealthTimeouts, Tick, Verdict, Verdicts,
-    gateway::{self, Obstacle, Proof, Vlan},
+    gateway::{self, Obstacle, Proof},
     paths::Health,
 };
 
@@ -102,8 +101,7 @@ pub struct Failure {
 pub struct Election<'a> {
     pub state: &'a NetworkState,
     pub network: NetworkId,
-    /// With its pool.
-    pub gateway: Option<(PoolId, &'a Gateway)>,
+    pub gateway_pool: Option<PoolId>,
     pub evidence: &'a Evidence,
     pub verdicts: &'a Verdicts,
     pub timeouts: &'a HealthTimeouts,
@@ -136,8 +134,11 @@ impl Election<'_> {
 
     /// What counts before the number of roles. Lower is better.
     pub fn fitness(&self, host: &Host) -> impl Ord + use<> {
-        let (has_obstacle, proof) = self.vlan_rank(host);
-        (has_obstacle, self.health(host.id), proof)
+        let vlans = self.vlans(host);
+        let lacking = vlans.values().filter(|found| found.is_err()).count();
+        let mut proofs = Vec::from_iter(vlans.into_values().flatten());
+        proofs.sort_unstable();
+        (lacking, self.health(host.id), proofs)
     }
 
     /// Why the host can't have the network's bridge.
@@ -146,23 +147,21 @@ impl Election<'_> {
         seen.blocked_networks.get(&self.network).map(String::as_str)
     }
 
-    /// Why a host of the gateway's pool can't be the gateway, if it shows that.
+    /// Why a host of the gateway's pool lacks a VLAN, if it shows that.
     pub fn vlan_obstacle(&self, host: &Host) -> Option<Obstacle> {
-        self.vlan(host)?.err()
+        self.vlans(host).into_values().find_map(Result::err)
     }
 
-    /// Whether the host has an obstacle, and its proof. Lower is better.
-    pub fn vlan_rank(&self, host: &Host) -> (bool, Proof) {
-        match self.vlan(host) {
-            Some(Ok(vlan)) => (false, vlan.proof),
-            found => (found.is_some(), Proof::Missing),
+    /// What a host of the gateways' pool shows of each VLAN, by network. One that does not answer has no proof.
+    pub fn vlans(&self, host: &Host) -> BTreeMap<NetworkId, Result<Proof, Obstacle>> {
+        if self.gateway_pool != Some(host.pool) {
+            return BTreeMap::new();
         }
-    }
-
-    /// `None` unless the host answers, and is in the gateway's pool.
-    pub fn vlan(&self, host: &Host) -> Option<Result<Vlan, Obstacle>> {
-        let (_, wanted) = self.gateway.filter(|(pool, _)| *pool == host.pool)?;
-        gateway::examine(self.state, self.network, wanted, host, self.evidence)
+        let examined = self.state.gateways_over(self.network).map(|(network, wanted)| {
+            let found = gateway::examine(self.state, network, wanted, host, self.evidence);
+            (network, found.map_or(Ok(Proof::Missing), |found| found.map(|vlan| vlan.proof)))
+        });
+        examined.collect()
     }
 
     /// Why a host must be replaced: it is dead or unreachable, or it can't have the network's bridge. `None`

@@ -4,7 +4,7 @@ use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
 
 use asterism_model::{
     Bfd, BridgeAdoption, BridgeOwner, FeatureLevel, Host, HostId, HostTarget, NetworkId, NetworkState,
-    PortRole, PrivateNetwork, Protection, TargetBridge, TargetPort, Topology, Tunnel, TunnelKind,
+    PortRole, PrivateNetwork, Protection, TargetBridge, TargetPort, TargetVlan, Topology, Tunnel, TunnelKind,
     firewall_rows::TargetFirewall,
     target::{tunnel_name, uplink_name},
     trunk::is_trunk,
@@ -105,20 +105,29 @@ impl<'a> Targets<'a> {
                 .filter(|_| !network.is_releasing())
                 .map(|it| TargetFirewall { is_secure: it.policy().fails_closed() }),
             probes: self.probes(host, network),
-            vlan: network
-                .gateway
-                .as_ref()
-                .filter(|_| ports.iter().any(|port| port.has_patch))
-                .map(|it| gateway::wanted(self.members.state(), network.id, it, host)),
+            vlans: if ports.iter().any(|port| port.has_patch) {
+                self.vlans(host, network)
+            } else {
+                Vec::new()
+            },
             ports: ports.into_iter().map(|port| (port.name.clone(), port)).collect(),
         }
     }
 
+    fn vlans(&self, host: &Host, owner: &PrivateNetwork) -> Vec<TargetVlan> {
+        let state = self.members.state();
+        state
+            .gateways_over(owner.id)
+            .map(|(network, wanted)| gateway::wanted(state, network, wanted, host))
+            .collect()
+    }
+
+    /// Each member of a trunk probes its own VLAN.
     fn probes(&self, host: &Host, network: &PrivateNetwork) -> Option<Box<TargetProbes>> {
         let state = self.members.state();
-        let (_, wanted) = state.gateway_of(network).filter(|(pool, _)| *pool == host.pool)?;
-        let probers =
-            &state.topologies().get(&network.id).filter(|it| it.probers.contains(&host.id))?.probers;
+        let (_, wanted) =
+            state.gateway_of(network).filter(|(pool, _)| *pool == host.pool && !is_trunk(network.id))?;
+        let probers = &state.topology(network.id).filter(|it| it.probers.contains(&host.id))?.probers;
         Some(Box::new(TargetProbes {
             vlan: gateway::wanted(state, network.id, wanted, host),
             cluster: state.cluster()?.id,

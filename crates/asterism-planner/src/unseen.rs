@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use asterism_model::{
-    Host, HostId, Listing, NetworkId, NetworkState, ObservedHost, StoredFence,
+    Host, HostId, Listing, NetworkId, NetworkState, ObservedHost, StoredFence, VlanPort,
     target::{MARK_OPTION, is_carrier_network},
     unseen::{Opening, Seen, Way},
 };
@@ -128,17 +128,21 @@ fn has_rows(state: &NetworkState, way: &Way, host: &Host, lane: &LaneStatus, pic
         bridges.flat_map(|bridge| bridge.ports.values())
     };
     match *way {
-        Way::Gateway { network, .. } => match picture.vlan_ports.get(&network) {
-            Some(port) => {
-                // The network may have another gateway by now.
-                let current = state.networks().get(&network).and_then(|it| state.gateway_of(it));
+        Way::Gateway { network, .. } => {
+            // The network may have another gateway by now.
+            let current = state.networks().get(&network).and_then(|it| state.gateway_of(it));
+            let is_outdated = |port: &VlanPort| {
                 !current.is_some_and(|(pool, current)| {
                     let vlan = gateway::locate(&gateway::wanted(state, network, current, host), picture);
                     pool == host.pool && vlan.is_ok_and(|vlan| vlan.place == port.place)
                 })
-            }
-            None => ports(network).any(|port| port.patch.is_some()),
-        },
+            };
+            let mut branches =
+                picture.trunk_gateways.values().filter_map(|shown| shown.branches.get(&network));
+            let has_patch = || ports(network).any(|port| port.patch.is_some());
+            branches.any(|branch| branch.vlan_port.as_ref().is_none_or(is_outdated))
+                || picture.vlan_ports.get(&network).map_or_else(has_patch, is_outdated)
+        }
         Way::Pool { network, pool } => {
             let mut tunnels = owners(network).flat_map(|owner| lane.tunnels.of(owner));
             // Other networks may keep the pool in the former trunk.

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use asterism_model::{
-    Beacon, HostDiff, ObservedHost, ObservedPort, PortChange, RowUuid, SiteBridge, SiteInterface, VlanPort,
+    Beacon, HostDiff, NetworkId, ObservedHost, ObservedPort, PortChange, RowUuid, SiteBridge, SiteInterface,
+    VlanPort,
 };
 
-use super::next_row;
+use super::{gateway_bridge_rows, next_row};
 
 /// The bridge of a new host that has all VLANs.
 pub const SITE_BRIDGE: &str = "site";
@@ -25,13 +26,19 @@ pub fn set_vlan_link(rows: &mut ObservedHost, is_up: bool) {
         .for_each(|nic| nic.is_up = Some(is_up));
 }
 
-/// Removes and adds VLAN ports. Returns the rows of those that existed before.
+/// The VLAN ports of own and of shared tunnels, each with its network.
+pub fn vlan_ports(rows: &ObservedHost) -> impl Iterator<Item = (NetworkId, &VlanPort)> {
+    rows.vlan_ports.keys().chain(rows.trunk_gateways.keys()).flat_map(|owner| rows.vlan_ports_of(*owner))
+}
+
+/// Removes and adds VLAN ports and branches. Returns the rows of those that existed before.
 pub(super) fn apply_vlan_ports(
     rows: &mut ObservedHost,
     diff: &HostDiff,
     last_row: &mut u128,
 ) -> Result<Vec<RowUuid>, String> {
-    let before = rows.vlan_ports.values().map(|it| it.port).collect();
+    let mut before = gateway_bridge_rows::apply(rows, diff, last_row)?;
+    before.extend(rows.vlan_ports.values().map(|it| it.port));
     rows.vlan_ports.retain(|_, it| diff.remove_ports.iter().all(|removal| removal.port != it.port));
     for (network, place) in &diff.add_vlan_ports {
         rows.site_bridges.get(&place.bridge).ok_or("the bridge of a VLAN is gone")?;

@@ -12,12 +12,13 @@ use asterism_model::{
 use asterism_planner::{loop_guard::Layout, reconciler::ClaimOutcome};
 
 mod firewall_rows;
+mod gateway_bridge_rows;
 mod gateway_rows;
 mod plugin_rows;
 mod probe_rows;
 mod trunk_rows;
 
-pub use gateway_rows::{SITE_BRIDGE, set_vlan_link};
+pub use gateway_rows::{SITE_BRIDGE, set_vlan_link, vlan_ports};
 pub use trunk_rows::{Link, VlanColumns};
 
 /// One host.
@@ -285,6 +286,7 @@ pub fn empty() -> ObservedHost {
         pool_bridges: BTreeMap::new(),
         site_bridges: gateway_rows::site_bridges(),
         vlan_ports: BTreeMap::new(),
+        trunk_gateways: BTreeMap::new(),
         vlan_probes: Vec::new(),
         probe_bridge: None,
         path_bridge: None,

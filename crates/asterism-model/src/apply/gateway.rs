@@ -2,8 +2,10 @@
 
 use super::Applied;
 use crate::{
-    Effect, EventKind, FeatureLevel, Gateway, Name, NetworkId, NetworkState, PrivateNetwork, Refusal, Shape,
-    TransportName, gateway::TAGS,
+    Effect, EventKind, FeatureLevel, Gateway, Name, NetworkId, NetworkState, PrivateNetwork, Refusal,
+    TransportName,
+    exclusions::{NetworkOption, Part},
+    gateway::TAGS,
 };
 
 impl NetworkState {
@@ -18,12 +20,7 @@ impl NetworkState {
         if !network.pools.contains_key(&pool) {
             return refuse(format!("its pool `{}` must be one of the network's pools", gateway.pool));
         }
-        if network.shape == Shape::Mesh {
-            return refuse("a mesh has no root to join to the VLAN; use `--shape stars`".into());
-        }
-        if network.adoption.is_some() {
-            return refuse("an adopted network keeps the tunnels of Xen Orchestra; create a new one".into());
-        }
+        self.check_option(NetworkOption::Gateway, network, Part::Settings)?;
         if network.is_encrypted && !gateway.allow_unencrypted {
             return refuse(
                 "frames of this encrypted network would cross the VLAN in clear; to accept that, add \

@@ -1,12 +1,10 @@
 //! Gives a new cluster the ids of a lost one, so that it finds its bridges and tunnels on the hosts.
 
-use super::{
-    timeline::{EPOCHS_PER_TIMELINE, SKIPPED_IDS, next_timeline},
-    trunk::check_sharing,
-};
+use super::timeline::{EPOCHS_PER_TIMELINE, SKIPPED_IDS, next_timeline};
 use crate::{
     Adoption, Effect, Host, HostId, NetworkId, NetworkState, Refusal, TimelineCause, Topology, TunnelMode,
     config::{Identity, NetworkIdentity, Resource},
+    exclusions::{NetworkOption, Part},
 };
 
 impl NetworkState {
@@ -89,7 +87,7 @@ impl NetworkState {
                 attachment.adopted.iter().try_for_each(|adopted| self.check_adopted(&pool, adopted))?;
             }
             self.check_encryption(&network)?;
-            check_sharing(&network)?;
+            self.check_option(NetworkOption::SharedTunnels, &network, Part::Settings)?;
         }
         // The file may have been edited since the export.
         let is_shared = network.tunnels == TunnelMode::Shared;

@@ -5,11 +5,13 @@ use std::{
     net::{IpAddr, Ipv6Addr},
 };
 
-use super::{Applied, exhausted, trunk::check_sharing};
+use super::{Applied, exhausted};
 use crate::{
-    ETHERNET_MTU, Effect, Encapsulation, EventKind, FeatureLevel, Host, HostId, HostRef, Management, Name,
-    NetworkChange, NetworkId, NetworkSpec, NetworkState, Pool, PoolAttachment, PoolAttachmentSpec, PoolId,
-    PrivateNetwork, Refusal, Shape, Topology, Transport, TransportName, TunnelMode, Vni, target::bridge_name,
+    ETHERNET_MTU, Effect, EventKind, FeatureLevel, Host, HostId, HostRef, Management, Name, NetworkChange,
+    NetworkId, NetworkSpec, NetworkState, PoolAttachment, PoolAttachmentSpec, PoolId, PrivateNetwork,
+    Refusal, Shape, Topology, Transport, TransportName, TunnelMode, Vni,
+    exclusions::{NetworkOption, Part},
+    target::bridge_name,
     trunk,
 };
 
@@ -65,10 +67,14 @@ impl NetworkState {
             firewall: None,
             revision: self.revision.saturating_add(1),
         };
-        if spec.tunnels.is_none() && network.obstacle_to_sharing().is_none() {
+        if spec.tunnels.is_none() && self.can_share(&network) {
             network.tunnels = self.settings.default_tunnels;
+            // The VLAN dictates this MTU, so the default gives way.
+            if network.gateway.is_some() && spec.mtu.is_some_and(|mtu| !self.carries(&network, mtu)) {
+                network.tunnels = TunnelMode::Own;
+            }
         }
-        check_sharing(&network)?;
+        self.check_option(NetworkOption::SharedTunnels, &network, Part::Settings)?;
         self.check_pools(&network)?;
         self.check_shape(None, &network)?;
         self.check_gateway(None, &network)?;
@@ -148,7 +154,7 @@ impl NetworkState {
         if network == *before {
             return Ok(Effect::Done);
         }
-        check_sharing(&network)?;
+        self.check_option(NetworkOption::SharedTunnels, &network, Part::Settings)?;
         self.check_pools(&network)?;
         self.check_shape(Some(before), &network)?;
         self.check_gateway(Some(before), &network)?;
@@ -278,6 +284,10 @@ impl NetworkState {
         Ok(())
     }
 
+    fn carries(&self, network: &PrivateNetwork, mtu: u16) -> bool {
+        self.check_fit(&PrivateNetwork { mtu, ..network.clone() }, self.hosts_in(network)).is_ok()
+    }
+
     /// The largest MTU that all hosts support. Without hosts, the MTU that fits Ethernet with either IP
     /// version, so that ordinary hosts can join.
     fn largest_mtu(&self, network: &PrivateNetwork) -> u16 {
@@ -298,7 +308,7 @@ impl NetworkState {
         }
         for (pool, attachment) in &network.pools {
             self.check_not_leaving(*pool)?;
-            self.check_xapi_pool(*pool, attachment, network.encapsulation)?;
+            self.check_xapi_pool(*pool, attachment, network)?;
         }
         match network.preferred_pool {
             Some(preferred) if !network.pools.contains_key(&preferred) => {
@@ -312,9 +322,7 @@ impl NetworkState {
         if !network.is_encrypted {
             return Ok(());
         }
-        if network.adoption.is_some() {
-            return Err(Refusal::AdoptedNotEncrypted { network: network.name.clone() });
-        }
+        self.check_option(NetworkOption::Encryption, network, Part::Settings)?;
         if self.tunnel_secret.is_none() {
             return Err(Refusal::NoTunnelSecret);
         }
@@ -323,19 +331,7 @@ impl NetworkState {
 
     /// Whether IPsec can encrypt the network's kind of tunnel on a host.
     pub(super) fn check_ipsec(&self, network: &PrivateNetwork, host: &Host) -> Result<(), Refusal> {
-        if network.is_encrypted && network.transport_of(host).is_some_and(|it| it.outside.is_some()) {
-            return Err(Refusal::NatNotEncrypted {
-                network: network.name.clone(),
-                host: self.host_ref(host),
-            });
-        }
-        let is_over_ipv6 = network.transport_of(host).is_some_and(|transport| transport.address.is_ipv6());
-        let is_gre = network.is_encrypted && network.encapsulation == Encapsulation::Gre;
-        if is_gre && is_over_ipv6 && self.level >= FeatureLevel::GRE_OVER_IPV6 {
-            let (network, host) = (network.name.clone(), self.host_ref(host));
-            return Err(Refusal::GreOverIpv6NotEncrypted { network, host });
-        }
-        Ok(())
+        self.check_option(NetworkOption::Encryption, network, Part::Host(host))
     }
 
     /// Checks that the pool, if it is a XAPI pool, supports such a network.
@@ -343,13 +339,12 @@ impl NetworkState {
         &self,
         pool: PoolId,
         attachment: &PoolAttachment,
-        encapsulation: Encapsulation,
+        network: &PrivateNetwork,
     ) -> Result<(), Refusal> {
-        let Some(xapi) = self.pools.get(&pool).and_then(Pool::xapi) else { return Ok(()) };
+        let Some(record) = self.pools.get(&pool) else { return Ok(()) };
+        self.check_option(NetworkOption::Geneve, network, Part::Pool(record))?;
+        let Some(xapi) = record.xapi() else { return Ok(()) };
         let name = self.pool_name(pool);
-        if !encapsulation.is_known_to_xapi() {
-            return Err(Refusal::EncapsulationUnknownToXapi { pool: name, encapsulation });
-        }
         let transports = || self.hosts_of(pool).flat_map(|host| host.transports.keys());
         if xapi.inventory.is_none() || transports().any(|transport| *transport == attachment.transport) {
             return Ok(());

@@ -1,7 +1,10 @@
 //! Checks the shape of a network, and records which hosts can be in a mesh.
 
 use super::Applied;
-use crate::{Effect, Host, HostId, NetworkState, PrivateNetwork, Refusal, Shape, Topology};
+use crate::{
+    Effect, Host, HostId, NetworkState, PrivateNetwork, Refusal, Shape, Topology,
+    exclusions::{NetworkOption, Part},
+};
 
 /// Each host of a mesh has a port and a BFD session for each other host, and sends each broadcast to all.
 const MAX_MESH_HOSTS: usize = 128;
@@ -26,8 +29,11 @@ impl NetworkState {
         network: &PrivateNetwork,
     ) -> Result<(), Refusal> {
         let unchanged = before.filter(|before| before.shape == network.shape);
+        if unchanged.is_none() {
+            self.check_option(NetworkOption::Mesh, network, Part::Settings)?;
+        }
         match network.shape {
-            _ if unchanged.is_none() && network.adoption.is_some() => {
+            Shape::OneStar | Shape::Stars if unchanged.is_none() && network.adoption.is_some() => {
                 Err(Refusal::AdoptedShape { network: network.name.clone() })
             }
             Shape::OneStar if unchanged.is_none() => Err(Refusal::OneStarRequested),

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::MIN_MTU;
 use crate::{
-    NetworkId, NetworkState, PrivateNetwork, Refusal, TunnelMode,
+    Gateway, NetworkId, NetworkState, PrivateNetwork, TunnelMode,
     target::MAX_ID,
     trunk::{FIRST_ID, block_of},
 };
@@ -90,6 +90,13 @@ impl NetworkState {
             trunk: None,
             vni_number: None,
             firewall: None,
+            gateway: oldest.gateway.as_ref().map(|gateway| Gateway {
+                pool: gateway.pool.clone(),
+                bridge: String::new(),
+                vlan: None,
+                allow_unencrypted: false,
+                confirmed: None,
+            }),
             revision,
             ..oldest.clone()
         };
@@ -119,15 +126,9 @@ impl PrivateNetwork {
     }
 }
 
-pub(super) fn check_sharing(network: &PrivateNetwork) -> Result<(), Refusal> {
-    match network.obstacle_to_sharing().filter(|_| network.tunnels == TunnelMode::Shared) {
-        Some(why) => Err(Refusal::CannotShare { network: network.name.clone(), why: why.into() }),
-        None => Ok(()),
-    }
-}
-
 /// Everything that decides about a network's tunnels and centers.
 fn settings(network: &PrivateNetwork) -> impl Ord {
     let PrivateNetwork { pools, preferred_pool, encapsulation, shape, resilience, detection, .. } = network;
-    (pools, preferred_pool, encapsulation, shape, resilience, detection, network.ipsec())
+    let gateway_pool = network.gateway.as_ref().map(|gateway| &gateway.pool);
+    (pools, preferred_pool, encapsulation, shape, resilience, detection, network.ipsec(), gateway_pool)
 }

@@ -76,7 +76,7 @@ pub(super) fn of_network(
     if let Some(gateway) = only_gateway(old, Some(new)) {
         impacts.push(impact(None, &format!("VMs lose their gateway to {gateway}"), true));
     }
-    if old.gateway.is_some() != new.gateway.is_some() {
+    if old.gateway.is_some() != new.gateway.is_some() && old.trunk == new.trunk {
         impacts.push(impact(None, "traffic pauses briefly while tunnels get new keys", false));
     }
     impacts.extend(left_out(state, old, new));

@@ -98,3 +98,17 @@ fn a_take_over_keeps_the_trunk_and_its_vni() {
     let [old, new] = [&lost, &world].map(|world| Identity::of(&world.state).unwrap().networks);
     assert_eq!(old, new);
 }
+
+#[test]
+fn gateways_in_one_pool_share_from_level_6_on() {
+    let mut world = World::of(&format!("{LAB}\nlevel 6\nsettings default-tunnels=shared"));
+    for (line, expected) in [
+        ("update a gateway=p1:site:7", &["b", "a"][..]),
+        ("network d p1 gateway=p1:site:8", &["b", "ad"]),
+        ("network e p1 gateway=p1:site:9 mtu=1450", &["b", "ad"]),
+        ("update a gateway=-", &["ab", "d"]),
+    ] {
+        run(&mut world, line);
+        assert_eq!(groups(&world), expected, "{line}");
+    }
+}

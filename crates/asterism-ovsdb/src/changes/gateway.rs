@@ -14,10 +14,11 @@ impl Builder<'_> {
     pub(super) fn add_vlan_port(
         &mut self,
         network: NetworkId,
+        names: &[CompactString; 2],
         place: &VlanPlace,
     ) -> Result<(), ChangeRefusal> {
         let row = json!({ "other_config": map_json([(FLOOD_KEY, "true")]) });
-        self.add_access_patch(network, &[vlan_port_name(network), patch_name(network)], place, row)
+        self.add_access_patch(network, names, place, row)
     }
 
     /// An access port drops frames whose outer tag names a VLAN.
@@ -53,13 +54,12 @@ impl Builder<'_> {
         self.insert(Table::Interface, &name, row)
     }
 
-    pub(super) fn change_beacon(&mut self, network: NetworkId, beacon: &Beacon) {
+    pub(super) fn change_beacon(&mut self, name: &str, beacon: &Beacon) {
         let (patch, bfd) = match beacon {
             Beacon::Start { patch, mac } => (patch, beacon_session(mac)),
             Beacon::Stop { patch } => (patch, json!(["map", []])),
         };
-        let name = patch_name(network);
-        self.check_interface(*patch, &name);
+        self.check_interface(*patch, name);
         self.update(
             format!("changing the beacon of interface {name}"),
             Table::Interface,

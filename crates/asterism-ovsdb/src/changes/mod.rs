@@ -19,6 +19,7 @@
 mod bridge;
 mod firewall;
 mod gateway;
+mod gateway_bridge;
 mod path_bridge;
 mod plugin_rows;
 mod port;
@@ -27,7 +28,11 @@ mod vlan_probe;
 
 use std::collections::BTreeSet;
 
-use asterism_model::{Fence, HostDiff, NetworkId, RowUuid, Stamp, target::NETWORK_KEY};
+use asterism_model::{
+    Fence, HostDiff, NetworkId, RowUuid, Stamp,
+    gateway::{patch_name, vlan_port_name},
+    target::NETWORK_KEY,
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -127,8 +132,9 @@ impl Builder<'_> {
             self.add_port(addition)?;
         }
         for (network, place) in &diff.add_vlan_ports {
-            self.add_vlan_port(*network, place)?;
+            self.add_vlan_port(*network, &[vlan_port_name(*network), patch_name(*network)], place)?;
         }
+        self.change_gateway_bridges(&diff.change_gateway_bridges)?;
         self.change_probes(&diff.change_probes)?;
         self.add_trunk_links(diff)?;
         for (member, end) in &diff.flush_link_ends {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use asterism_model::{
     BondMode, BridgeOwner, InterfaceChange, NetworkId, OvsVersion, PortAddition, PortChange, PortRemoval,
-    PortRole, RowUuid, TargetPort, Tunnel, target::SECRET_OPTION,
+    PortRole, RowUuid, TargetPort, Tunnel, gateway::patch_name, target::SECRET_OPTION,
 };
 use serde_json::{Map, Value, json};
 
@@ -170,7 +170,7 @@ impl Builder<'_> {
             self.configure(Table::Port, change.port, PRIMARY_KEY, primary, what);
         }
         if let Some(beacon) = &change.beacon {
-            self.change_beacon(change.network, beacon);
+            self.change_beacon(&patch_name(change.network), beacon);
         }
         if change.forgets && self.knows(Table::Port, "other_config") {
             // Either value will do; it is the change that counts.

@@ -34,13 +34,12 @@ impl Builder<'_> {
             BTreeMap::from_iter(bridges.filter_map(|(_, row)| Some((holder(row)?, row.text("name")))));
         let mut ports: BTreeMap<(NetworkId, String), Vec<Value>> = BTreeMap::new();
         for &(member, trunk) in &diff.add_trunk_links {
-            let ([inner, outer], tag) = (Side::BOTH.map(|side| side.name(member, trunk)), tag_of(member));
+            let [inner, outer] = Side::BOTH.map(|side| side.name(member, trunk));
             let near = names.get(&member).map_or_else(|| bridge_name(member), |name| (*name).to_owned());
             let (far, tagging) = if trunk == member {
                 (tunnel_bridge_name(member), json!({}))
             } else {
-                // In this mode, `trunks` has no effect. It limits the port if the others are cleared.
-                (bridge_name(trunk), json!({ "tag": tag, "vlan_mode": TAGGING_MODE, "trunks": tag }))
+                (bridge_name(trunk), tagging_columns(member))
             };
             ports.entry((member, near)).or_default().push(self.insert_end(member, &inner, &outer, json!({})));
             ports.entry((trunk, far)).or_default().push(self.insert_end(member, &outer, &inner, tagging));
@@ -64,11 +63,16 @@ impl Builder<'_> {
         Ok(())
     }
 
-    fn insert_end(&mut self, member: NetworkId, name: &str, peer: &str, mut row: Value) -> Value {
+    pub(super) fn insert_end(&mut self, member: NetworkId, name: &str, peer: &str, mut row: Value) -> Value {
         row["name"] = json!(name);
         row["interfaces"] = self.insert(Table::Interface, name, patch(member, name, peer));
         row["external_ids"] = mark(member);
         row["other_config"] = map_json(SNOOPING_KEYS.map(|key| (key, "true")));
         self.insert(Table::Port, name, row)
     }
+}
+
+/// In this mode, `trunks` has no effect. It limits the port if the others are cleared.
+pub(super) fn tagging_columns(member: NetworkId) -> Value {
+    json!({ "tag": tag_of(member), "vlan_mode": TAGGING_MODE, "trunks": tag_of(member) })
 }

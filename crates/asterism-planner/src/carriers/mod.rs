@@ -50,7 +50,7 @@ impl Targets<'_> {
                 };
                 let port = TargetPort::plain(PortRole::Carrier, tunnel);
                 let bridge = bridges.entry(network).or_insert_with(|| TargetBridge {
-                    vlan: None,
+                    vlans: Vec::new(),
                     probes: None,
                     firewall: None,
                     trunk: None,

@@ -57,7 +57,7 @@ impl Differ<'_> {
         for network in moving {
             if let Some(wanted) = target.to_mut().bridges.get_mut(&network) {
                 wanted.ports.clear();
-                wanted.vlan = None;
+                wanted.vlans.clear();
             }
         }
     }

@@ -4,32 +4,42 @@ use std::collections::BTreeMap;
 
 use asterism_model::{
     Beacon, BondMode, HostTarget, NetworkId, ObservedBridge, ObservedPort, PortChange, PortRemoval,
-    TargetBridge, TargetPort, VlanPlace, VlanPort,
+    TargetBridge, TargetPort, TargetVlan, VlanPlace, VlanPort,
     gateway::{announcer_name, patch_name, vlan_port_name},
+    trunk::is_trunk,
 };
 
 use super::{Conflict, Differ};
 use crate::{gateway::locate, scope::Scope};
 
+/// Where the patch of some tunnels leads, by the networks that use them.
+pub(super) type Places = BTreeMap<NetworkId, VlanPlace>;
+
 impl Differ<'_> {
-    /// Finds the VLAN of each patch in the target, and removes the patches that have none.
-    pub(super) fn locate_vlans(&self, target: &mut HostTarget) -> BTreeMap<NetworkId, VlanPlace> {
-        let mut places = BTreeMap::new();
-        for bridge in target.bridges.values_mut() {
-            match bridge.vlan.as_ref().map(|wanted| locate(wanted, self.observed)) {
-                Some(Ok(vlan)) => places.extend([(bridge.network, vlan.place)]),
-                Some(Err(_)) => {
-                    bridge.ports.values_mut().for_each(|port| port.has_patch = false);
-                    bridge.ports.retain(|_, port| port.members() > 0);
-                }
-                None => {}
+    /// Finds the VLANs of each patch in the target, and removes the patches that have none.
+    pub(super) fn locate_vlans(&self, target: &mut HostTarget) -> BTreeMap<NetworkId, Places> {
+        let mut by_owner = BTreeMap::new();
+        for bridge in target.bridges.values_mut().filter(|bridge| !bridge.vlans.is_empty()) {
+            let place =
+                |wanted: &TargetVlan| Some((wanted.network, locate(wanted, self.observed).ok()?.place));
+            let places = Places::from_iter(bridge.vlans.iter().filter_map(place));
+            if places.is_empty() {
+                bridge.ports.values_mut().for_each(|port| port.has_patch = false);
+                bridge.ports.retain(|_, port| port.members() > 0);
+            } else {
+                by_owner.insert(bridge.network, places);
             }
         }
-        places
+        by_owner
     }
 
-    /// Runs after the bridges were compared: a VLAN port exists only together with its network's bridge.
-    pub(super) fn compare_vlan_ports(&mut self, scope: &Scope, mut wanted: BTreeMap<NetworkId, VlanPlace>) {
+    /// Runs after the bridges were compared: a VLAN port exists only together with the bridge of its tunnels.
+    pub(super) fn compare_vlans(
+        &mut self,
+        scope: &Scope,
+        target: &HostTarget,
+        mut wanted: BTreeMap<NetworkId, Places>,
+    ) {
         for conflict in &self.result.conflicts {
             if let Conflict::BridgeAwaited { network, .. } | Conflict::BridgeNameTaken { network, .. } =
                 conflict
@@ -37,6 +47,12 @@ impl Differ<'_> {
                 wanted.remove(network);
             }
         }
+        let of_trunks = wanted.extract_if(.., |owner, _| is_trunk(*owner)).collect();
+        self.compare_gateway_bridges(scope, target, of_trunks);
+        self.compare_vlan_ports(scope, wanted.into_values().flatten().collect());
+    }
+
+    fn compare_vlan_ports(&mut self, scope: &Scope, mut wanted: Places) {
         for (network, VlanPort { port, place }) in &self.observed.vlan_ports {
             if wanted.get(network) == Some(place) {
                 wanted.remove(network);

@@ -24,6 +24,7 @@ mod adopted_bridge;
 mod carriers;
 mod firewall;
 mod gateway;
+mod gateway_bridge;
 mod matching;
 mod mesh;
 mod trunk;
@@ -123,12 +124,12 @@ pub fn diff_within(scope: &Scope, target: &HostTarget, observed: &ObservedHost) 
         differ.leave_out_firewalls(target.to_mut());
     }
     differ.leave_out_moving_ports(&mut target);
-    let has_patches = target.bridges.values().any(|bridge| bridge.vlan.is_some());
+    let has_patches = target.bridges.values().any(|bridge| !bridge.vlans.is_empty());
     let vlans = if has_patches { differ.locate_vlans(target.to_mut()) } else { BTreeMap::new() };
     let tunnel_bridges = if has_firewalls { differ.split_target(target.to_mut()) } else { BTreeMap::new() };
     differ.run(scope, &target, tunnel_bridges);
     differ.compare_controllers(scope, &target);
-    differ.compare_vlan_ports(scope, vlans);
+    differ.compare_vlans(scope, &target, vlans);
     differ.compare_probes(scope, &target);
     differ.compare_trunk_links(scope, &target);
     differ.result

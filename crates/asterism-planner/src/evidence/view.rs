@@ -104,9 +104,15 @@ impl<'a> View<'a> {
             .is_some_and(|port| port.interfaces.is_empty() || self.active() == Some(Member::Patch))
     }
 
-    /// Whether one of its probes through a gateway's VLAN is up.
-    pub fn hears_vlan(self) -> bool {
-        self.picture.probes().of(self.network).any(|(_, probe)| probe.is_up())
+    /// Whether one of its probes through the VLAN of this network's gateway is up.
+    pub fn hears_vlan(self, network: NetworkId) -> bool {
+        self.picture.probes().of(network).any(|(_, probe)| probe.is_up())
+    }
+
+    /// Whether its patch, or a branch behind it, has a [beacon](ObservedPort::has_beacon).
+    pub fn has_beacon(self) -> bool {
+        self.patch_port().is_some_and(|port| port.has_beacon)
+            || self.picture.branches(self.network).any(|(_, branch)| branch.has_beacon)
     }
 
     /// The working tunnel to which its bond could be moved, if it sends into a gateway's VLAN.

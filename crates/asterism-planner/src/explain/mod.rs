@@ -75,7 +75,7 @@ pub fn explain<'a>(
     let election = Election {
         state,
         network: network.id,
-        gateway: state.gateway_of(network),
+        gateway_pool: state.gateway_of(network).map(|(pool, _)| pool),
         evidence,
         verdicts: &verdicts,
         timeouts,

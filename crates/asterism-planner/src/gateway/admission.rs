@@ -15,22 +15,28 @@ use super::{
 use crate::Evidence;
 
 /// # Errors
-/// The host would become the root of a gateway, and lacks its VLAN.
+/// The host would become the root of a gateway, and lacks its VLAN. Gateways on shared tunnels move together,
+/// so it must also have each further VLAN that the root has.
 pub fn check_move(
     state: &NetworkState,
     evidence: &Evidence,
     name: &Name,
     to: &HostRef,
 ) -> Result<(), Refusal> {
-    let obstacle = state.network_named(name).zip(state.host_named(to)).and_then(|(network, host)| {
-        examine(state, network.id, network.gateway.as_ref().filter(|it| it.pool == to.pool)?, host, evidence)?
-            .err()
-    });
-    let Some(obstacle) = obstacle else { return Ok(()) };
-    Err(Refusal::GatewayImpossible {
-        network: name.clone(),
-        why: format!("{to} can't be the root: {obstacle}"),
-    })
+    let Some((named, host)) = state.network_named(name).zip(state.host_named(to)) else { return Ok(()) };
+    let root = state.topology(named.id).and_then(|topology| state.hosts().get(&topology.root()?));
+    for network in state.members_of(state.owner_id(named.id)) {
+        let Some(gateway) = network.gateway.as_ref().filter(|gateway| gateway.pool == to.pool) else {
+            continue;
+        };
+        let obstacle = |host| examine(state, network.id, gateway, host, evidence)?.err();
+        let is_needed = network.id == named.id || root.and_then(obstacle).is_none();
+        if let Some(obstacle) = obstacle(host).filter(|_| is_needed) {
+            let why = format!("{to} can't be the root: {obstacle}");
+            return Err(Refusal::GatewayImpossible { network: network.name.clone(), why });
+        }
+    }
+    Ok(())
 }
 
 /// Decides about new gateways.

@@ -28,17 +28,18 @@ pub struct End {
     pub is_active: bool,
 }
 
-/// The hosts that should have a patch, the root first.
-pub fn ends(fabric: &Fabric<'_>, evidence: &Evidence) -> Vec<End> {
-    let network = fabric.network();
+/// The hosts that should join a network to its VLAN, the root first. `fabric` is that of its tunnels.
+pub fn ends(fabric: &Fabric<'_>, network: &PrivateNetwork, evidence: &Evidence) -> Vec<End> {
+    let owner = fabric.network().id;
     let end = |host: &Host| {
         let vlan = network
             .gateway
             .as_ref()
             .and_then(|gateway| examine(fabric.state(), network.id, gateway, host, evidence));
-        let view = evidence.view(network.id, host.id);
+        let view = evidence.view(owner, host.id);
         let port = view.and_then(|view| view.patch_port());
-        let shown = view.and_then(|view| view.picture.vlan_ports.get(&network.id)).filter(|_| port.is_some());
+        let shown =
+            view.and_then(|view| view.picture.vlan_port(owner, network.id)).filter(|_| port.is_some());
         let is_ready = matches!((&vlan, shown), (Some(Ok(vlan)), Some(shown)) if vlan.place == shown.place);
         End { host: host.id, vlan, is_ready, is_active: view.is_some_and(|view| view.uses_patch()) }
     };

@@ -3,9 +3,10 @@
 //! [`locate`] decides that for requests, elections and every comparison of rows.
 
 use asterism_model::{
-    Gateway, Host, Listing, Name, NetworkId, NetworkState, ObservedHost, PoolInventory, SiteBridge,
-    SiteInterface, TargetVlan, VlanPlace,
+    CompactString, Gateway, Host, Listing, Name, NetworkId, NetworkState, ObservedHost, PoolInventory, Qinq,
+    SiteBridge, SiteInterface, TargetVlan, VlanPlace,
     gateway::{announcer_name, patch_name, tag_text, vlan_port_name},
+    gateway_bridge::{BranchId, gateway_bridge_name},
 };
 
 use super::Proof;
@@ -50,6 +51,8 @@ pub enum Obstacle {
     AcceptsBpdus { bridge: String },
     #[error("the interface name {name} is taken by a row that is not Asterism's")]
     NameTaken { name: String },
+    #[error("its Open vSwitch is too old for shared tunnels")]
+    NoQinq,
 }
 
 pub(crate) fn wanted(state: &NetworkState, network: NetworkId, gateway: &Gateway, host: &Host) -> TargetVlan {
@@ -75,6 +78,7 @@ pub(super) fn wanted_in(
         .map(|(name, it)| (name.clone(), it.clone()));
     TargetVlan {
         network,
+        trunk: state.networks().get(&network).and_then(|network| network.trunk),
         gateway: gateway.clone(),
         change: gateway.change_in(inventory),
         rivals: if has_tag(gateway) { Vec::new() } else { rivals.collect() },
@@ -98,12 +102,13 @@ pub(crate) fn locate(wanted: &TargetVlan, host: &ObservedHost) -> Result<Vlan, O
         None => it.is_up == Some(true),
     };
     let nics = || site.nics_of(tag);
-    let names = [patch_name, vlan_port_name, announcer_name].map(|name| name(wanted.network));
     if let Some(own) = internals().find(is_used) {
         Err(Obstacle::UsedByHost { interface: own.name.clone() })
     } else if wanted.addressed.is_none() && !same_datapath(&site.datapath_type, wanted.datapath) {
         // A XAPI pool makes both bridges, on its own datapath.
         Err(Obstacle::OtherDatapath { bridge })
+    } else if wanted.trunk.is_some() && host.qinq == Qinq::Missing {
+        Err(Obstacle::NoQinq)
     } else if site.accepts_bpdus {
         Err(Obstacle::AcceptsBpdus { bridge })
     } else if nics().next().is_none() {
@@ -112,13 +117,26 @@ pub(crate) fn locate(wanted: &TargetVlan, host: &ObservedHost) -> Result<Vlan, O
             nic: nic.name.clone(),
             tag: nic.tag,
         }))
-    } else if let Some(name) = names.iter().find(|name| host.foreign_names.contains(name.as_str())) {
+    } else if let Some(name) = row_names(wanted).find(|name| host.foreign_names.contains(name.as_str())) {
         Err(Obstacle::NameTaken { name: name.to_string() })
     } else {
         let mtu = nics().chain(internals()).filter_map(|it| it.mtu).min();
         let is_native = nics().any(|nic| nic.tag == tag);
         Ok(Vlan { place, has_link: site.has_link(tag), mtu, is_native, proof: Proof::Missing })
     }
+}
+
+/// The names of all rows that the gateway needs.
+fn row_names(wanted: &TargetVlan) -> impl Iterator<Item = CompactString> {
+    let owner = wanted.trunk.unwrap_or(wanted.network);
+    let shared = wanted.trunk.map(|trunk| {
+        let [patch, vlan_port] = BranchId { trunk, member: wanted.network }.names();
+        [gateway_bridge_name(trunk).into(), patch, vlan_port]
+    });
+    [patch_name, vlan_port_name, announcer_name]
+        .map(|name| name(owner))
+        .into_iter()
+        .chain(shared.into_iter().flatten())
 }
 
 /// The bridge and the tag, if they are the confirmed ones and belong to no other network.

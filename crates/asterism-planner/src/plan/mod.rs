@@ -217,7 +217,7 @@ impl<'a> Planner<'a> {
         let election = Election {
             state: self.state,
             network: network.id,
-            gateway: self.state.gateway_of(network),
+            gateway_pool: self.state.gateway_of(network).map(|(pool, _)| pool),
             evidence,
             verdicts,
             timeouts,

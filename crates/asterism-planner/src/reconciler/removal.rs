@@ -144,6 +144,7 @@ impl<'a> Removal<'a> {
 
 fn has_our_rows(picture: &ObservedHost) -> bool {
     !picture.vlan_ports.is_empty()
+        || !picture.trunk_gateways.is_empty()
         || !picture.vlan_probes.is_empty()
         || picture.probe_bridge.as_ref().is_some_and(|bridge| bridge.is_empty)
         || picture.path_bridge.as_ref().is_some_and(|bridge| !bridge.has_foreign_ports)

@@ -1,11 +1,18 @@
 //! What a gateway adds to the choices: directed keys, and a root and a standby that have its VLAN.
+//!
+//! Gateways on shared tunnels have one root. A host is better for them only if it lacks fewer VLANs.
 
 use std::collections::BTreeSet;
 
-use asterism_model::{Cause, DirectedKeys, HostId, NextCenter, PoolId, Star, Vni};
+use asterism_model::{Cause, DirectedKeys, HostId, NetworkId, NextCenter, PoolId, Star, Vni};
 
 use super::{Step, Succession};
-use crate::{Finding, finding::Motion, gateway::Obstacle, vni};
+use crate::{
+    Finding,
+    finding::Motion,
+    gateway::{Obstacle, Proof},
+    vni,
+};
 
 impl Succession<'_> {
     /// The directed keys after one step. `taken` has all VNIs in use.
@@ -29,16 +36,32 @@ impl Succession<'_> {
 
     /// The gateway's pool, or else the one that the operator prefers.
     pub(super) fn preferred_pool(&self) -> Option<PoolId> {
-        self.election.gateway.map(|(pool, _)| pool).or(self.network.preferred_pool)
+        self.election.gateway_pool.or(self.network.preferred_pool)
     }
 
-    /// Why `host` lacks the VLAN, unless `other` lacks it too. Probes count only if both have them.
+    /// Why `host` lacks a VLAN of `other`, if it lacks more VLANs than `other` does.
     pub(super) fn vlan_deficit(&self, host: HostId, other: HostId) -> Option<Obstacle> {
-        self.election.gateway?;
-        let obstacle = |host| self.election.vlan_obstacle(self.host(host)?);
-        let counts =
-            |it: &Obstacle| !matches!(it, Obstacle::Silent { .. }) || self.topology.probers.contains(&other);
-        obstacle(host).filter(|it| counts(it) && obstacle(other).is_none())
+        self.election.gateway_pool?;
+        let is_plugged_by_pool = self.host(host)?.xapi.is_some();
+        let [mut own, others] = [host, other]
+            .map(|host| self.host(host).map(|host| self.election.vlans(host)).unwrap_or_default());
+        let serves_any = own.values().any(Result::is_ok);
+        let other_lacks = |network: &NetworkId| others.get(network).is_some_and(Result::is_err);
+        own.retain(|network, found| match found {
+            Ok(_) => false,
+            Err(_) if other_lacks(network) => true,
+            // Probes count only if both have them.
+            Err(Obstacle::Silent { .. }) => self.topology.probers.contains(&other),
+            // A pool plugs a new VLAN host by host, which must not move the gateways that work.
+            Err(Obstacle::NoBridge { .. }) if is_plugged_by_pool && serves_any => {
+                others.get(network) == Some(&Ok(Proof::Proven))
+            }
+            Err(_) => true,
+        });
+        if own.len() <= others.keys().filter(|network| other_lacks(network)).count() {
+            return None;
+        }
+        own.into_iter().find(|(network, _)| !other_lacks(network))?.1.err()
     }
 
     /// The host that should replace a center without the VLAN.

@@ -26,7 +26,8 @@ impl Succession<'_> {
         };
         let sickens = |pool| {
             let roots = self.star_center(center.holder).zip(self.star_center(pool));
-            self.election.gateway.is_none() && roots.is_some_and(|(from, to)| self.would_sicken(from, to))
+            self.election.gateway_pool.is_none()
+                && roots.is_some_and(|(from, to)| self.would_sicken(from, to))
         };
         let next = next.filter(|next| next.pool != center.holder && !sickens(next.pool));
         let mut step = Step::to(Centers { center: Some(center.clone()), next: None });
@@ -79,7 +80,7 @@ impl Succession<'_> {
     /// other. A gateway's pool stays, since its own VMs would lose the VLAN.
     fn isolated_from(&self, pool: PoolId) -> Option<Tick> {
         let (apart, state) = (&self.election.verdicts.apart, self.members.state());
-        if apart.is_empty() || self.election.gateway.is_some_and(|(its_pool, _)| its_pool == pool) {
+        if apart.is_empty() || self.election.gateway_pool == Some(pool) {
             return None;
         }
         let from = |other| {
@@ -145,12 +146,14 @@ impl Succession<'_> {
             let unwell = self.star_center(pool).and_then(|center| self.check_well(center).err());
             let why = match verdict {
                 None => "it has no star-center".into(),
-                Some(Verdict::Able { .. }) if let (Some(why), None) = (unwell, self.election.gateway) => {
+                Some(Verdict::Able { .. })
+                    if let (Some(why), None) = (unwell, self.election.gateway_pool) =>
+                {
                     format!("its star-center is {why}")
                 }
                 // A gateway is down until its pool has the role.
                 Some(Verdict::Able { since })
-                    if self.election.is_back(*since) || self.election.gateway.is_some() =>
+                    if self.election.is_back(*since) || self.election.gateway_pool.is_some() =>
                 {
                     return Some(NextPool {
                         pool,
@@ -211,7 +214,7 @@ impl Succession<'_> {
         if !next.is_drained {
             let cannot = || leaving.iter().find_map(|host| self.cannot_drain(None, host.id));
             // A gateway is down until its pool has the role.
-            let root = heads[0].filter(|_| self.election.gateway.is_none());
+            let root = heads[0].filter(|_| self.election.gateway_pool.is_none());
             let wait =
                 self.settling().or_else(cannot).or_else(|| self.untested(&self.with_next(*next), root?));
             if wait.is_some() {

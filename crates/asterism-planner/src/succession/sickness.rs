@@ -56,7 +56,7 @@ impl Succession<'_> {
             .any(|host| self.is_electable(host.id) && !self.election.health(host.id).is_sick());
         if has_candidate
             || stars.len() < 3
-            || self.election.gateway.is_some()
+            || self.election.gateway_pool.is_some()
             || self.suffers_from_role(root, choice.cause)
         {
             return None;

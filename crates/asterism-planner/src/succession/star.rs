@@ -10,6 +10,7 @@ use crate::{
     Finding,
     elect::Failure,
     finding::{Motion, Wait},
+    gateway::Proof,
 };
 
 impl Succession<'_> {
@@ -337,8 +338,9 @@ impl Succession<'_> {
             return Some(Wait::Able { host: standby.id, why });
         }
         let with = self.with_star(pool, star);
-        // The gateway is down, so a drain would only prolong the outage. Lower hosts follow later.
+        // If all gateways are down, a drain would only prolong the outage. Lower hosts follow later.
         if let Some(obstacle) = self.vlan_deficit(center.id, standby.id)
+            && self.election.vlans(center).values().all(|found| *found != Ok(Proof::Proven))
             && self.network.resilience == Resilience::Dual
             && self.is_root_pool(pool)
             && self.tunnel_states(&with).lives(standby.id, center.id)

@@ -10,7 +10,7 @@ use asterism_model::{
     trunk::{and_others, is_trunk},
 };
 
-use super::Problem;
+use super::{Kind, Problem};
 use crate::scope::Scope;
 
 pub(super) struct Checked<'a> {
@@ -88,7 +88,9 @@ impl<'a> Checked<'a> {
             problem.network = members.map(|it| it.first.id);
             problem.shared_with = members.map(|it| Arc::clone(&it.others)).unwrap_or_default();
         } else {
-            problem.is_local = problem.host.is_some() && self.state.owner_id(id) != id;
+            // The VMs of all hosts depend on a gateway.
+            let is_of_gateway = matches!(problem.kind, Kind::Gateway | Kind::Detour);
+            problem.is_local = problem.host.is_some() && !is_of_gateway && self.state.owner_id(id) != id;
         }
     }
 }

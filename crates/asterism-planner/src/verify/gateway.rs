@@ -11,13 +11,19 @@ use crate::{
 };
 
 impl Inspector<'_> {
-    pub(super) fn inspect_gateway(&mut self, fabric: &Fabric<'_>) {
-        let network = fabric.network();
+    pub(super) fn inspect_gateways(&mut self, fabric: &Fabric<'_>) {
+        let (state, scope) = (self.state, self.scope);
+        for network in state.members_of(fabric.network().id).filter(|network| scope.contains(network.id)) {
+            self.inspect_gateway(fabric, network);
+        }
+    }
+
+    fn inspect_gateway(&mut self, fabric: &Fabric<'_>, network: &PrivateNetwork) {
         let Some((pool, gateway)) = self.state.gateway_of(network) else { return };
         if self.inspect_binding(network, pool, gateway) {
             return;
         }
-        let ends = ends(fabric, self.view.evidence);
+        let ends = ends(fabric, network, self.view.evidence);
         if ends.is_empty() {
             self.report_no_gateway(network, pool, gateway);
         }
@@ -35,7 +41,7 @@ impl Inspector<'_> {
     fn report_no_gateway(&mut self, network: &PrivateNetwork, pool: PoolId, gateway: &Gateway) {
         let (name, hosts) = (&network.name, self.targets.members().of_star(network, pool));
         let is_stuck = |found: &&Finding| {
-            found.network() == network.id
+            found.network() == self.state.owner_id(network.id)
                 && matches!(found, Finding::Waiting { wait: Wait::Answer { .. }, .. })
         };
         let (severity, what) = if let Some(found) = self.view.findings.iter().find(is_stuck) {
@@ -80,7 +86,11 @@ impl Inspector<'_> {
     }
 
     fn inspect_return(&mut self, network: &PrivateNetwork, end: &End, is_root: bool) {
-        let Some(view) = self.view.evidence.view(network.id, end.host).filter(|_| end.is_active && !is_root)
+        let Some(view) = self
+            .view
+            .evidence
+            .view(self.state.owner_id(network.id), end.host)
+            .filter(|_| end.is_active && !is_root)
         else {
             return;
         };

@@ -321,7 +321,7 @@ impl Inspector<'_> {
             }
             self.inspect_flapping(&fabric);
             self.inspect_detours(network, &fabric);
-            self.inspect_gateway(&fabric);
+            self.inspect_gateways(&fabric);
             for pair in fabric.direct_links() {
                 self.inspect_direct_link(network, pair, !has_stars);
             }

@@ -18,7 +18,7 @@ pub fn slowed_failover(state: &NetworkState, budget: &Budget) -> Option<String> 
     };
     let mut hosts = Vec::from_iter(state.hosts().values().filter(|host| slowed_ms(host).is_some()));
     let mut groups: BTreeMap<_, Vec<&PrivateNetwork>> = BTreeMap::new();
-    for owner in state.tunnel_owners().filter(|it| it.obstacle_to_sharing().is_none()) {
+    for owner in state.tunnel_owners().filter(|it| state.can_share(it)) {
         groups.entry(owner.tunnel_settings()).or_default().push(owner);
     }
     groups.retain(|_, alike| alike.len() > 1 && hosts.iter().any(|host| alike[0].spans(host)));

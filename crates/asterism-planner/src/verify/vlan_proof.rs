@@ -56,7 +56,7 @@ impl Inspector<'_> {
     /// Whether another host is about to probe the root.
     fn expects_peer(&self, network: &PrivateNetwork, gateway: &Gateway, root: HostId) -> bool {
         let (Some(pool), evidence) = (self.state.pool_of(root), self.view.evidence) else { return false };
-        let changed_at = evidence.changed_at.get(&network.id);
+        let changed_at = evidence.changed_at.get(&self.state.owner_id(network.id));
         let is_recent = changed_at.is_some_and(|at| *at + self.view.timeouts.come_up > self.view.now);
         let will_probe = |host: &Host| match examine(self.state, network.id, gateway, host, evidence) {
             Some(Ok(_)) => true,

@@ -11,7 +11,7 @@ use asterism_model::{HostId, NetworkId, NetworkState, PrivateNetwork};
 
 use super::{
     Delays, Kill,
-    reach::{Damage, Reach},
+    reach::{Damage, Reach, representative},
     trial::Trial,
 };
 use crate::{Evidence, HealthTimeouts, participants::Participants};
@@ -80,7 +80,7 @@ pub fn path_losses(
     let has_same_hosts = state.hosts() == next.hosts();
     let mut by_owners = BTreeMap::new();
     let losses = state.networks().keys().filter_map(|id| {
-        let (old, new) = (state.tunnel_owner(*id)?, next.tunnel_owner(*id)?);
+        let (old, new) = (representative(state, *id)?, representative(next, *id)?);
         if has_same_hosts && old == new {
             return None;
         }

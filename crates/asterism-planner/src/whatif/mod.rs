@@ -135,12 +135,12 @@ pub fn whatif(state: &NetworkState, evidence: Option<&Evidence>, delays: &Delays
     let trial = Trial::run(state, evidence, delays, kill, &before);
     let (members, targets) = (Participants::of(state), Targets::of(state));
     let members_after = Participants::of(&trial.state);
-    let mut by_owner = BTreeMap::new();
-    for network in state.tunnel_owners() {
+    let forecast = |subject: &PrivateNetwork| {
         let failure = NetworkFailure {
             members: &members,
             targets: &targets,
-            network,
+            network: state.tunnel_owner(subject.id)?,
+            subject,
             kill,
             before: &before,
             after: &after,
@@ -151,12 +151,15 @@ pub fn whatif(state: &NetworkState, evidence: Option<&Evidence>, delays: &Delays
             && found.interruptions.is_empty()
             && found.cut.is_none()
             && found.gateway.is_none());
-        if is_touched {
-            by_owner.insert(network.id, found);
-        }
-    }
+        is_touched.then_some(found)
+    };
+    let mut known = BTreeMap::new();
     let of = |id: &NetworkId| {
-        Some(NetworkForecast { network: *id, ..by_owner.get(&state.owner_id(*id))?.clone() })
+        let subject = reach::representative(state, *id)?;
+        Some(NetworkForecast {
+            network: *id,
+            ..known.entry(subject.id).or_insert_with(|| forecast(subject)).clone()?
+        })
     };
     let networks = Vec::from_iter(state.networks().keys().filter_map(of));
     Forecast { untouched: state.networks().len() - networks.len(), networks }
@@ -165,7 +168,10 @@ pub fn whatif(state: &NetworkState, evidence: Option<&Evidence>, delays: &Delays
 struct NetworkFailure<'a> {
     members: &'a Participants<'a>,
     targets: &'a Targets<'a>,
+    /// The owner of the tunnels.
     network: &'a PrivateNetwork,
+    /// See [`reach::representative`].
+    subject: &'a PrivateNetwork,
     kill: &'a Kill,
     before: &'a Damage,
     after: &'a Damage,
@@ -190,8 +196,8 @@ impl NetworkFailure<'_> {
         }
 
         let [before, at_once, healed] =
-            Reach::until_election(self.members, network, evidence, [self.before, self.after]);
-        let elected = Reach::settled(members_after, network, evidence, self.after, Some(&healed));
+            Reach::until_election(self.members, self.subject, evidence, [self.before, self.after]);
+        let elected = Reach::settled(members_after, self.subject, evidence, self.after, Some(&healed));
 
         let pairs = before.pairs(&living);
         let (kept, by_switches) = (at_once.pairs(&living), healed.pairs(&living));

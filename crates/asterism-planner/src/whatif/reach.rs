@@ -48,6 +48,18 @@ pub(super) fn way(one: HostId, other: HostId) -> [HostId; 2] {
     [one.min(other), one.max(other)]
 }
 
+/// The network or trunk that stands for this network. Members have the same paths, but not the same VLAN.
+pub(super) fn representative(state: &NetworkState, id: NetworkId) -> Option<&PrivateNetwork> {
+    state.networks().get(&id).filter(|network| network.gateway.is_some()).or_else(|| state.tunnel_owner(id))
+}
+
+fn fabric_of<'a>(members: &'a Participants<'a>, network: &'a PrivateNetwork) -> Option<Fabric<'a>> {
+    Fabric::of(
+        members,
+        network.trunk.and_then(|trunk| members.state().trunks().get(&trunk)).unwrap_or(network),
+    )
+}
+
 /// The uplink that each host uses.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Reach {
@@ -62,8 +74,8 @@ impl Reach {
         evidence: Option<&Evidence>,
         [old, new]: [&Damage; 2],
     ) -> [Self; 3] {
-        let fabric = Fabric::of(members, network);
-        let observed = fabric.zip(evidence).map(|(fabric, seen)| Self::observed(&fabric, network.id, seen));
+        let observed =
+            fabric_of(members, network).zip(evidence).map(|(fabric, seen)| Self::observed(&fabric, seen));
         let before = Self::settled(members, network, evidence, old, observed.as_ref());
         let (at_once, healed) =
             (before.without(new), Self::settled(members, network, evidence, new, Some(&before)));
@@ -78,16 +90,18 @@ impl Reach {
         damage: &Damage,
         before: Option<&Self>,
     ) -> Self {
-        let fabric = Fabric::of(members, network);
+        let fabric = fabric_of(members, network);
         Self::of(fabric.as_ref(), members, network, damage, before).with_vlan(
             fabric.as_ref(),
+            network,
             evidence,
             damage,
         )
     }
 
     /// The uplinks that the bonds report as active. A bond stays on its backup after a failure has ended.
-    fn observed(fabric: &Fabric<'_>, network: NetworkId, evidence: &Evidence) -> Self {
+    fn observed(fabric: &Fabric<'_>, evidence: &Evidence) -> Self {
+        let network = fabric.network().id;
         let active = fabric.links().into_iter().filter_map(|(host, uplinks)| {
             Some((host, uplinks.into_iter().find(|uplink| evidence.sends_by(network, host, *uplink))?))
         });
@@ -125,11 +139,14 @@ impl Reach {
     fn with_vlan(
         mut self,
         fabric: Option<&Fabric<'_>>,
+        network: &PrivateNetwork,
         evidence: Option<&Evidence>,
         damage: &Damage,
     ) -> Self {
         let unknown = Evidence::default();
-        for end in fabric.into_iter().flat_map(|fabric| gateway::ends(fabric, evidence.unwrap_or(&unknown))) {
+        for end in
+            fabric.into_iter().flat_map(|fabric| gateway::ends(fabric, network, evidence.unwrap_or(&unknown)))
+        {
             if !damage.dead.contains(&end.host) && !matches!(end.vlan, Some(Err(_))) {
                 self.active.entry(end.host).or_insert(VLAN);
             }

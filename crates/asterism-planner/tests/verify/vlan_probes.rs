@@ -33,7 +33,7 @@ fn joined(hosts: u32) -> World {
 }
 
 fn topology(world: &World) -> &Topology {
-    &world.state().topologies()[&NETWORK]
+    world.state().topology(NETWORK).unwrap()
 }
 
 fn root(world: &World) -> HostId {
@@ -41,7 +41,7 @@ fn root(world: &World) -> HostId {
 }
 
 fn elections(world: &World) -> usize {
-    let mut roots = Vec::from_iter(world.log.iter().filter_map(|it| it.topologies().get(&NETWORK)?.root()));
+    let mut roots = Vec::from_iter(world.log.iter().filter_map(|it| it.topology(NETWORK)?.root()));
     roots.dedup();
     roots.len() - 1
 }
@@ -273,4 +273,51 @@ fn ports_reach_another_bridge_only_after_the_switch_has_removed_them() {
     world.operate("update n gateway=-");
     world.settle();
     assert!(world.hosts.values().all(|it| it.rows.vlan_probes.is_empty() && it.rows.probe_bridge.is_none()));
+}
+
+/// The networks `n1` to `n3` share tunnels, and have the VLANs 1 to 3.
+fn shared() -> World {
+    let mut world =
+        started(World::of("level 6\npool p\nhost p/h1 10.0.0.1\nhost p/h2 10.0.0.2\nhost p/h3 10.0.0.3"));
+    for tag in 1..=3 {
+        world.operate(&format!("network n{tag} p resilience=dual tunnels=shared gateway=p:site:{tag}"));
+        world.settle();
+    }
+    assert_eq!((root(&world), problems(&world)), (A, String::new()));
+    world
+}
+
+#[test]
+fn the_root_of_shared_gateways_moves_only_to_a_host_with_more_vlans() {
+    let cases: [([&[u16]; 3], HostId, &[&str]); 4] = [
+        ([&[1, 2], &[1, 2], &[1, 2]], A, &["n3"]),
+        ([&[1, 2], &[2, 3], &[1, 3]], A, &["n3"]),
+        ([&[1, 2], &[1, 2], &[1, 2, 3]], C, &[]),
+        ([&[1], &[1, 3], &[1]], B, &["n2"]),
+    ];
+    for (vlans, expected, down) in cases {
+        let mut world = shared();
+        for (host, tags) in [A, B, C].into_iter().zip(vlans).rev() {
+            edit_site(&mut world, host, |site| site.nics[0].vlans = tags.iter().copied().collect());
+            world.settle();
+        }
+        assert_eq!((root(&world), elections(&world)), (expected, usize::from(expected != A)), "{vlans:?}");
+        let all = problems(&world);
+        for name in ["n1", "n2", "n3"] {
+            let is_down = all
+                .lines()
+                .any(|line| line.starts_with("Broken") && line.contains(&format!("network {name}:")));
+            assert_eq!(is_down, down.contains(&name), "{vlans:?}: {all}");
+        }
+    }
+}
+
+#[test]
+fn a_blocked_port_moves_all_shared_gateways_at_once() {
+    let mut world = shared();
+    world.set_vlan_blocked(A, true);
+    run(&mut world, 600);
+    assert_eq!(root(&world), B);
+    world.settle();
+    assert_eq!((elections(&world), problems(&world)), (1, String::new()));
 }

@@ -3,12 +3,16 @@
 use std::collections::BTreeSet;
 
 use asterism_model::{
-    Beacon, HostDiff, NetworkId, ObservedPort, PortChange, RowUuid,
+    HostDiff, NetworkId, ObservedPort, PortChange, RowUuid,
     gateway::{announcer_name, vlan_port_name},
+    gateway_bridge::BranchId,
     trunk::{Side, is_trunk},
 };
 
-use super::jobs::{Job, addresses, exit};
+use super::{
+    beacons,
+    jobs::{Job, addresses, exit},
+};
 use crate::{diff::Difference, evidence::View, reconciler::hosts::Lanes};
 
 #[derive(Debug, PartialEq, Eq)]
@@ -22,34 +26,37 @@ pub enum Progress {
 /// Adds a job to the changes of its host.
 pub fn add(lanes: &Lanes, view: View<'_>, job: &Job, found: &mut Difference) -> Progress {
     let network = view.network;
-    let has_beacon = || view.uplink().is_some_and(|(_, port)| port.has_beacon);
-    let changes = match job {
-        Job::Flush(peer) => return flush_ports(view, view.port_to(*peer), found),
-        Job::FlushTunnels => return flush_ports(view, view.picture.ports_of(network), found),
-        Job::FlushMemberEnds => return flush_ends(view, members_with_vms(view), Side::Member, found),
-        Job::FlushTrunkEnds => return flush_ends(view, members_with_vms(view), Side::Trunk, found),
-        Job::FlushLink => return flush_ends(view, [network], Side::Trunk, found),
+    match job {
+        Job::Flush(peer) => flush_ports(view, view.port_to(*peer), found),
+        Job::FlushTunnels => flush_ports(view, view.picture.ports_of(network), found),
+        Job::FlushMemberEnds => flush_ends(view, members_with_vms(view), Side::Member, found),
+        Job::FlushTrunkEnds => flush_ends(view, members_with_vms(view), Side::Trunk, found),
+        Job::FlushLink => flush_ends(view, [network], Side::Trunk, found),
         // The other jobs change the uplink, so each needs a transaction of its own.
-        _ if found.scope.contains(network) => return Progress::Later,
-        Job::StopBeacon if has_beacon() => at_root(view, |patch| Beacon::Stop { patch }),
-        Job::StopBeacon => Vec::new(),
-        _ if has_beacon() => return Progress::Later,
-        Job::Announce => announcement(view),
-        Job::Beacon { host, mac } => {
+        _ if found.scope.contains(network) && !beacons::can_join(job, network, &found.diff) => {
+            Progress::Later
+        }
+        Job::StopBeacon => record(beacons::stop(view, &mut found.diff), network, found),
+        _ if view.has_beacon() => Progress::Later,
+        Job::Announce => {
+            let changes = announcement(view);
+            let is_sent = !changes.is_empty();
+            found.diff.change_ports.extend(changes);
+            record(is_sent, network, found)
+        }
+        Job::Beacon { host, network: member, mac } => {
             // The VM may have another path by now, or be on the VLAN itself.
             let is_below = exit(lanes, network, *host) == Some(found.diff.host)
-                && addresses(lanes, network, *host).any(|address| address == mac);
-            if is_below {
-                at_root(view, |patch| Beacon::Start { patch, mac: mac.clone() })
-            } else {
-                Vec::new()
-            }
+                && addresses(lanes, *member, *host).any(|address| address == mac);
+            record(is_below && beacons::start(view, *member, mac, &mut found.diff), network, found)
         }
-    };
-    if changes.is_empty() {
+    }
+}
+
+fn record(is_sent: bool, network: NetworkId, found: &mut Difference) -> Progress {
+    if !is_sent {
         return Progress::Needless;
     }
-    found.diff.change_ports.extend(changes);
     found.scope.add(network);
     Progress::Sent
 }
@@ -125,17 +132,10 @@ fn announcement(view @ View { picture, network }: View<'_>) -> Vec<PortChange> {
         announces: uplink.is_some_and(|(uplink, _)| uplink == row),
         ..PortChange::none(row, name, network)
     };
-    let vlan = picture.vlan_ports.get(&network).map(|vlan| change(vlan.port, &vlan_port_name(network)));
-    picture.ports_of(network).map(|(row, port)| change(row, &port.name)).chain(vlan).collect()
-}
-
-/// Only a root has beacons: BFD would disable the patch in a standby's bond.
-fn at_root(view: View<'_>, beacon: impl Fn(RowUuid) -> Beacon) -> Vec<PortChange> {
-    let uplink = view.uplink().filter(|(_, port)| port.interfaces.is_empty());
-    Vec::from_iter(uplink.and_then(|(row, port)| {
-        Some(PortChange {
-            beacon: Some(beacon(port.patch?)),
-            ..PortChange::none(row, &port.name, view.network)
-        })
-    }))
+    let vlans = picture.vlan_ports_of(network).map(|(member, vlan)| {
+        let [_, branch] = BranchId { trunk: network, member }.names();
+        let name = if is_trunk(network) { branch } else { vlan_port_name(network) };
+        PortChange { network: member, ..change(vlan.port, &name) }
+    });
+    picture.ports_of(network).map(|(row, port)| change(row, &port.name)).chain(vlans).collect()
 }

@@ -25,6 +25,8 @@ pub enum Job {
     /// The root announces a VM of this host.
     Beacon {
         host: HostId,
+        /// That of the VM, which may be a member of the flushed trunk.
+        network: NetworkId,
         mac: String,
     },
     /// Flushes the port with the tunnel to this peer.
@@ -72,7 +74,10 @@ pub fn of(state: &NetworkState, lanes: &Lanes, Trigger { network, cause }: Trigg
             let hosts = behind_gateway(state, network).into_iter();
             let exits = hosts.filter_map(|host| Some((host, exit(lanes, network, host)?)));
             let beacons = |(host, exit)| {
-                addresses(lanes, network, host).map(move |mac| (exit, Job::Beacon { host, mac: mac.clone() }))
+                state.gateways_over(network).flat_map(move |(network, _)| {
+                    addresses(lanes, network, host)
+                        .map(move |mac| (exit, Job::Beacon { host, network, mac: mac.clone() }))
+                })
             };
             exits.flat_map(beacons).collect()
         }
@@ -82,7 +87,7 @@ pub fn of(state: &NetworkState, lanes: &Lanes, Trigger { network, cause }: Trigg
 
 /// The hosts of a network with a gateway. Those of its pool come first, since a former root is among them.
 fn behind_gateway(state: &NetworkState, network: NetworkId) -> Vec<HostId> {
-    let Some(network) = state.networks().get(&network) else { return Vec::new() };
+    let Some(network) = state.network_or_trunk(network) else { return Vec::new() };
     let Some((pool, _)) = state.gateway_of(network) else { return Vec::new() };
     let mut hosts = Vec::from_iter(state.participants_of(network));
     hosts.sort_by_key(|host| host.pool != pool);

@@ -13,6 +13,7 @@
 //! A change of the target needs no queue: [`mod@crate::diff`] flushes a port in the transaction that gives it
 //! another direction, key or patch.
 
+mod beacons;
 mod changes;
 mod jobs;
 mod new_paths;

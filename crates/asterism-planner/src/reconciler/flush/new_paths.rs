@@ -43,7 +43,7 @@ pub fn find(state: &NetworkState, seen: Seen<'_>) -> BTreeMap<NetworkId, Duratio
     rewired.chain(joined).filter(|(network, _)| state.topologies().contains_key(network)).collect()
 }
 
-/// The networks of this host that have a gateway.
+/// The owners of tunnels on this host that have a gateway.
 pub fn with_gateway(state: &NetworkState, picture: &Picture) -> impl Iterator<Item = NetworkId> {
     let has_gateway = |id: &NetworkId| has_gateway(state, *id);
     let bridges = state.topologies().keys().any(has_gateway).then(|| picture.bridges.values());
@@ -51,7 +51,7 @@ pub fn with_gateway(state: &NetworkState, picture: &Picture) -> impl Iterator<It
 }
 
 pub fn has_gateway(state: &NetworkState, network: NetworkId) -> bool {
-    state.networks().get(&network).is_some_and(|known| known.gateway.is_some())
+    state.network_or_trunk(network).is_some_and(|known| known.gateway.is_some() && known.trunk.is_none())
 }
 
 /// What decides whether frames pass a tunnel, and where they go from there.
@@ -108,12 +108,15 @@ fn bond_member(view: View<'_>) -> Option<Member> {
 
 fn has_new_way_to_vlan<'a>(before: View<'a>, after: View<'a>) -> bool {
     let [then, now] = [before, after].map(|view| {
-        let port = view.picture.vlan_ports.get(&view.network);
-        let site = port.and_then(|port| view.picture.site_bridges.get(&port.place.bridge));
-        (view.patch_port().map(|port| port.patch), view.uses_patch(), port, site.map(|site| &site.nics))
+        let ports = view.picture.vlan_ports_of(view.network).map(|(_, port)| {
+            (port, view.picture.site_bridges.get(&port.place.bridge).map(|site| &site.nics))
+        });
+        (view.patch_port().map(|port| port.patch), view.uses_patch(), Vec::from_iter(ports))
     });
     // The site has missed the announcements that were sent while its port blocked.
-    let is_unblocked = after.uses_patch() && !before.hears_vlan() && after.hears_vlan();
+    let mut networks = after.picture.vlan_ports_of(after.network).map(|(network, _)| network);
+    let is_unblocked =
+        after.uses_patch() && networks.any(|id| !before.hears_vlan(id) && after.hears_vlan(id));
     then != now || is_unblocked
 }
 

@@ -159,7 +159,7 @@ pub fn conditions(state: &NetworkState, Seen { host, picture, now, .. }: Seen<'_
         }
     }
     for network in with_gateway(state, picture) {
-        if (View { picture, network }).patch_port().is_some_and(|port| port.has_beacon) {
+        if (View { picture, network }).has_beacon() {
             add(network, Cause::BeaconRuns(host), timing::BEACON);
         }
     }

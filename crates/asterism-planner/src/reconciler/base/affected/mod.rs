@@ -20,6 +20,7 @@ pub fn affected(
         found.compare_network(*network, &before, &after);
     }
     found.compare_hosts(&before, &after);
+    found.compare_shared_gateways(before.state(), after.state());
     found.compare_vlans(before.state(), after.state());
     let paced = budget_after.changed(budget_before).chain(budget_before.changed(budget_after));
     found.scopes.extend(paced.map(|host| (host, Scope::All)));
@@ -93,7 +94,23 @@ impl Affected {
             for host in after.hosts_of(pool) {
                 if wanted(before, network.id, gateway, host) != wanted(after, network.id, gateway, host) {
                     self.add(host.id, network.id);
+                    self.add(host.id, after.owner_id(network.id));
                 }
+            }
+        }
+    }
+
+    /// A trunk has the branches of its members' gateways, and the members have the probes that it chooses.
+    fn compare_shared_gateways(&mut self, before: &NetworkState, after: &NetworkState) {
+        for trunk in after.trunks().values() {
+            let Some((pool, _)) = after.gateway_of(trunk) else { continue };
+            if !before.gateways_over(trunk.id).eq(after.gateways_over(trunk.id)) {
+                after.hosts_of(pool).for_each(|host| self.add(host.id, trunk.id));
+            }
+            let [then, now] =
+                [before, after].map(|state| state.topology(trunk.id).map(|topology| &topology.probers));
+            for host in [then, now].into_iter().flatten().flatten().filter(|_| then != now) {
+                after.members_of(trunk.id).for_each(|member| self.add(*host, member.id));
             }
         }
     }

@@ -70,6 +70,8 @@ pub fn changed(before: &ObservedHost, after: &ObservedHost) -> Scope {
         Some(mut networks) => {
             let gateways = before.vlan_ports.keys().chain(after.vlan_ports.keys());
             networks.extend(gateways.filter(|id| before.vlan_ports.get(id) != after.vlan_ports.get(id)));
+            let (then, now) = (&before.trunk_gateways, &after.trunk_gateways);
+            networks.extend(then.keys().chain(now.keys()).filter(|id| then.get(id) != now.get(id)));
             networks.extend(unshared_probes(before, after).chain(unshared_probes(after, before)));
             let (then, now) = (&before.trunk_links, &after.trunk_links);
             if then != now {
@@ -95,7 +97,7 @@ fn unshared_probes(one: &ObservedHost, other: &ObservedHost) -> impl Iterator<It
 /// See the names in [`asterism_model::target`], [`asterism_model::gateway`], [`asterism_model::vlan_probe`],
 /// [`asterism_model::trunk`] and [`asterism_model::firewall_rows`].
 fn is_spelt_like_ours(name: &str) -> bool {
-    ["ast", "asf", "at", "au", "ag", "av", "an", "am", "aq", "ap", "ab"]
+    ["ast", "asf", "asg", "at", "au", "ag", "av", "an", "am", "aq", "ap", "ab"]
         .iter()
         .any(|prefix| name.starts_with(prefix))
 }

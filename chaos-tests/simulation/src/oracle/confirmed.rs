@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use asterism_model::{Gateway, NetworkId, NetworkState};
+use asterism_testkit::host::vlan_ports;
 
 use crate::sim::{Time, ethernet::Switch, world::World};
 
@@ -19,7 +20,7 @@ impl World {
     pub fn vlans_are_confirmed(&mut self) -> Result<(), String> {
         let (state, before) = (self.consensus.state(), std::mem::take(&mut self.oracles.outdated));
         for (number, machine) in self.machines.iter().enumerate() {
-            for (&network, port) in &machine.db.rows.vlan_ports {
+            for (network, port) in vlan_ports(&machine.db.rows) {
                 let (label, tag) = (&machine.label, port.place.tag);
                 let is_to_it =
                     |it: &&Gateway| it.vlan.or(it.confirmed.as_ref().and_then(|it| it.tag)) == Some(tag);

@@ -164,6 +164,7 @@ impl World {
             if left > 0
                 || machine.db.rows.path_bridge.is_some()
                 || !machine.db.rows.vlan_ports.is_empty()
+                || !machine.db.rows.trunk_gateways.is_empty()
                 || machine.db.rows.probe_bridge.is_some()
             {
                 return Err(format!("{} was removed but still has {left} Asterism bridges", machine.label));

@@ -1,6 +1,7 @@
 //! Checks that no BPDU and no frame from a VLAN can enter one, and that gateways work after all repairs.
 
 use asterism_model::{Host, ObservedHost};
+use asterism_testkit::host::vlan_ports;
 
 use crate::sim::world::World;
 
@@ -26,7 +27,7 @@ impl World {
             let Some(((pool, _), topology)) = state
                 .gateway_of(network)
                 .filter(|(_, it)| !self.has_changed(it))
-                .zip(state.topologies().get(&network.id))
+                .zip(state.topology(network.id))
             else {
                 continue;
             };
@@ -35,7 +36,9 @@ impl World {
             let mut bridges = candidates.filter_map(rows).flat_map(|it| it.site_bridges.values());
             let is_possible = !topology.is_mesh() && bridges.any(|bridge| !bridge.accepts_bpdus);
             let root = topology.root().and_then(|root| rows(state.hosts().get(&root)?));
-            if is_possible && !root.is_some_and(|root| root.vlan_ports.contains_key(&network.id)) {
+            if is_possible
+                && !root.is_some_and(|root| root.vlan_port(state.owner_id(network.id), network.id).is_some())
+            {
                 return Err(format!("the root of {} is not joined to its VLAN", network.id));
             }
         }
@@ -44,6 +47,6 @@ impl World {
 }
 
 fn passes_bpdus(rows: &ObservedHost) -> bool {
-    let mut joined = rows.vlan_ports.values().filter_map(|port| rows.site_bridges.get(&port.place.bridge));
+    let mut joined = vlan_ports(rows).filter_map(|(_, port)| rows.site_bridges.get(&port.place.bridge));
     joined.any(|bridge| bridge.accepts_bpdus)
 }

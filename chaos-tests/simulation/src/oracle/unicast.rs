@@ -131,6 +131,7 @@ impl World {
             self.tally.count(match from {
                 Switch::Trunk(_, trunk) if trunk == network => "unicast probes from tunnel bridges",
                 Switch::Trunk(..) => continue,
+                Switch::Site(_) if is_member => "unicast probes from VLANs over shared tunnels",
                 Switch::Site(_) => "unicast probes from VLANs",
                 Switch::Host(_) if is_member => "unicast probes over shared tunnels",
                 Switch::Host(_) if self.healing.is_some() => "unicast probes after the faults",

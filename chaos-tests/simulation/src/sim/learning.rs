@@ -8,6 +8,7 @@ use std::{
 
 use asterism_model::{
     Beacon, BfdState, HostDiff, NetworkId, PortChange, RowUuid,
+    gateway_bridge::GatewayBridgeChange,
     trunk::{Side, is_trunk},
 };
 
@@ -71,24 +72,44 @@ impl World {
 
     /// Sends the frames of a transaction's announcers and beacons.
     pub fn apply_announcements(&mut self, machine: usize, diff: &HostDiff) {
-        for change in &diff.change_ports {
-            let Some(segment) = self.segments.get(&change.network) else { continue };
-            let mut used = segment.interfaces.iter().filter(|end| end.is_used);
-            let Some(&exit) =
-                used.find(|end| (end.switch.machine(), end.port) == (Some(machine), change.port))
-            else {
-                continue;
+        for change in diff.change_ports.iter().filter(|change| change.announces || change.beacon.is_some()) {
+            // The port of a trunk is in the segment of each member.
+            let exits = self.segments.iter().filter_map(|(network, segment)| {
+                let mut used = segment.interfaces.iter().filter(|end| end.is_used);
+                Some((
+                    *network,
+                    *used.find(|end| (end.switch.machine(), end.port) == (Some(machine), change.port))?,
+                ))
+            });
+            for (network, exit) in Vec::from_iter(exits) {
+                change.beacon.iter().for_each(|beacon| self.send_beacon(network, &exit, beacon));
+                // An announcer makes a plain port a bond, which uses no member without BFD.
+                if change.announces && exit.is_enabled && self.broken != Some(Breakage::AnnouncersSilent) {
+                    self.announce(network, &exit, 0);
+                }
+            }
+        }
+        for change in &diff.change_gateway_bridges {
+            let GatewayBridgeChange::Beacon(id, beacon) = change else { continue };
+            let is_patch = |end: &&Interface| {
+                end.switch == Switch::Trunk(machine, id.trunk)
+                    && matches!(end.peer, Some((Switch::Site(_), _)))
             };
-            if let Some(Beacon::Start { mac, .. }) = &change.beacon
-                && let Some(&mac) = segment.vms.keys().find(|known| address(**known) == *mac)
-                && self.broken != Some(Breakage::BeaconsSilent)
+            if let Some(&exit) =
+                self.segments.get(&id.member).and_then(|segment| segment.interfaces.iter().find(is_patch))
             {
-                self.learn(change.network, mac, &segment.send_through(&exit, Frame::Flooded));
+                self.send_beacon(id.member, &exit, beacon);
             }
-            // An announcer makes a plain port a bond, which uses no member without BFD.
-            if change.announces && exit.is_enabled && self.broken != Some(Breakage::AnnouncersSilent) {
-                self.announce(change.network, &exit, 0);
-            }
+        }
+    }
+
+    fn send_beacon(&mut self, network: NetworkId, exit: &Interface, beacon: &Beacon) {
+        let segment = &self.segments[&network];
+        if let Beacon::Start { mac, .. } = beacon
+            && let Some(&mac) = segment.vms.keys().find(|known| address(**known) == *mac)
+            && self.broken != Some(Breakage::BeaconsSilent)
+        {
+            self.learn(network, mac, &segment.send_through(exit, Frame::Flooded));
         }
     }
 
@@ -169,7 +190,7 @@ impl World {
     fn interfaces(&self) -> BTreeMap<NetworkId, Vec<Interface>> {
         let mut all: BTreeMap<_, _> = self.segments.keys().map(|network| (*network, Vec::new())).collect();
         for (&(number, row), end) in &self.fabric.ends {
-            let (machine, interfaces) = (&self.machines[number], all.entry(end.network).or_default());
+            let interfaces = all.entry(end.network).or_default();
             let switch = |machine: usize| {
                 if is_trunk(end.network) || self.machines[machine].db.has_tunnel_bridge(end.network) {
                     Switch::Trunk(machine, end.network)
@@ -188,18 +209,23 @@ impl World {
                 is_protected: end.is_protected,
                 is_blocked: end.is_blocked,
             };
-            if end.is_patch
-                && machine.reaches_vlans()
-                && let Some(vlan) = machine.db.rows.vlan_ports.get(&end.network)
-            {
-                let (switch, port) = (Switch::Site(vlan.place.tag), RowUuid(number as u128 + 1));
-                interfaces.push(Interface::plain(switch, port, (interface.switch, row)));
-                interface.peer = Some((switch, port));
-            }
+            interfaces.extend(self.join_vlan(end.network, &mut interface));
             interfaces.push(interface);
         }
         self.share_interfaces(&mut all);
         all
+    }
+
+    /// Connects an interface to the network's VLAN if it is a patch, and returns the site's end. A gateway bridge
+    /// learns nothing, so it is a part of the cable.
+    fn join_vlan(&self, network: NetworkId, interface: &mut Interface) -> Option<Interface> {
+        let number = interface.switch.machine()?;
+        let machine = Some(&self.machines[number]).filter(|machine| machine.reaches_vlans())?;
+        let vlan = machine.db.rows.vlan_port(interface.switch.trunk().unwrap_or(network), network)?;
+        self.fabric.ends.get(&(number, interface.row)).filter(|end| end.is_patch)?;
+        let (switch, port) = (Switch::Site(vlan.place.tag), RowUuid(number as u128 + 1));
+        interface.peer = Some((switch, port));
+        Some(Interface::plain(switch, port, (interface.switch, interface.row)))
     }
 
     /// Gives each member its links, and the tunnels of its trunks. A trunk has no frames of its own.
@@ -218,7 +244,11 @@ impl World {
             vlans.extend(segment.learned.keys().filter_map(|(switch, _)| Some((*member, switch.trunk()?))));
         }
         for (member, trunk) in vlans {
-            all.entry(member).or_default().extend(tunnels.get(&trunk).into_iter().flatten());
+            let interfaces = all.entry(member).or_default();
+            for mut interface in tunnels.get(&trunk).into_iter().flatten().copied() {
+                interfaces.extend(self.join_vlan(member, &mut interface));
+                interfaces.push(interface);
+            }
         }
     }
 }

@@ -172,7 +172,8 @@ impl World {
             return event;
         }
         let has_rows = before.bridges != after.bridges || before.trunk_links != after.trunk_links;
-        let has_vlan_ports = before.vlan_ports != after.vlan_ports;
+        let has_vlan_ports =
+            before.vlan_ports != after.vlan_ports || before.trunk_gateways != after.trunk_gateways;
         let applied = match (&order.work, &event) {
             (Work::Transact { diff, .. }, Event::Transacted { outcome: Outcome::Applied, .. }) => diff,
             _ => &HostDiff::empty(host, 0),

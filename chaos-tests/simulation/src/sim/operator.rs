@@ -31,6 +31,7 @@ pub struct Operator {
     /// states.
     uses_meshes: bool,
     uses_gateways: bool,
+    shares_gateways: bool,
     /// Draws all that concerns shared tunnels, if the operator uses them.
     sharing: Option<Rng>,
     firewalls: Option<Rng>,
@@ -88,6 +89,7 @@ impl Operator {
             rng: Rng::of(seed, &format!("operator {number}")),
             uses_meshes: seed.is_multiple_of(3),
             uses_gateways: seed.is_multiple_of(2),
+            shares_gateways: sharing::has_shared_gateways(seed),
             sharing: (!options.has_own_tunnels_only).then(|| Rng::of(seed, &format!("sharing {number}"))),
             firewalls: firewalls::stream(seed, number, options),
             session: None,
@@ -257,7 +259,9 @@ impl World {
             return change;
         }
         let Some(rng) = &mut operator.sharing else { return operation };
-        sharing::mix(rng, self.consensus.state(), &networks, operation)
+        let state = self.consensus.state();
+        let operation = sharing::mix(rng, state, &networks, operation);
+        if operator.shares_gateways { sharing::share_gateways(rng, state, operation) } else { operation }
     }
 
     fn draw_operation(&mut self, number: usize) -> Operation {

@@ -1,9 +1,10 @@
 //! Makes operators mix both kinds of networks, convert them, and move them between trunks.
 
 use asterism_model::{
-    Name, NetworkChange, NetworkSpec, NetworkState, Operation, PoolAttachmentSpec, PoolId, PrivateNetwork,
-    SettingsChange, TunnelMode,
+    Gateway, Name, NetworkChange, NetworkSpec, NetworkState, Operation, PoolAttachmentSpec, PoolId,
+    PrivateNetwork, SettingsChange, Shape, TunnelMode,
 };
+use asterism_testkit::host::SITE_BRIDGE;
 
 use super::{Rng, world::transport};
 
@@ -19,7 +20,7 @@ pub fn mix(rng: &mut Rng, state: &NetworkState, networks: &[Name], mut operation
         }
         return operation;
     }
-    // A gateway needs own tunnels. Without them, it is refused.
+    // See `share_gateways` for the other case.
     if let Operation::UpdateNetwork { change, .. } = &mut operation
         && change.gateway.is_some()
     {
@@ -44,6 +45,36 @@ pub fn mix(rng: &mut Rng, state: &NetworkState, networks: &[Name], mut operation
         None => NetworkChange { tunnels: Some(TunnelMode::Own), ..Default::default() },
     };
     Operation::UpdateNetwork { network: network.name.clone(), change }
+}
+
+/// Some fixed seeds, and half of the fresh ones. The seeds of older regression tests keep their course.
+pub fn has_shared_gateways(seed: u64) -> bool {
+    ((2000..3000).contains(&seed) || seed > 1_798_870_000_000_000) && seed.is_multiple_of(2)
+}
+
+/// Puts most gateways on shared tunnels, and several on the same ones.
+pub fn share_gateways(rng: &mut Rng, state: &NetworkState, mut operation: Operation) -> Operation {
+    if let Operation::UpdateNetwork { change, .. } = &mut operation
+        && change.gateway.is_some()
+        && rng.chance(70)
+    {
+        (change.tunnels, change.mtu) = (Some(TunnelMode::Shared), Some(1400));
+    } else if let Operation::CreateNetwork(spec) = &mut operation
+        && spec.tunnels == Some(TunnelMode::Shared)
+        && spec.shape != Shape::Mesh
+        && rng.chance(80)
+    {
+        let pool = spec.preferred_pool.as_ref().or(spec.pools.keys().next()).cloned();
+        let vlan = u16::try_from(100 + state.revision() % 1000).ok();
+        spec.gateway = pool.map(|pool| Gateway {
+            pool,
+            bridge: SITE_BRIDGE.into(),
+            vlan,
+            allow_unencrypted: false,
+            confirmed: None,
+        });
+    }
+    operation
 }
 
 fn spec_like(state: &NetworkState, trunk: &PrivateNetwork, spec: NetworkSpec) -> NetworkSpec {

@@ -28,6 +28,7 @@ pub fn gateway(state: &NetworkState, leading: &LeadingView, network: &PrivateNet
         v1::GatewayHost { host: state.host_label(end.host), state: its.into(), problem }
     };
     let members = Participants::of(state);
-    let ends = Fabric::of(&members, network).map(|fabric| ends(&fabric, &leading.evidence));
+    let ends = Fabric::of(&members, state.tunnel_owner(network.id)?)
+        .map(|fabric| ends(&fabric, network, &leading.evidence));
     Some(v1::Gateway { hosts: ends.into_iter().flatten().map(host).collect(), ..message })
 }

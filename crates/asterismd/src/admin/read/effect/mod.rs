@@ -2,6 +2,7 @@
 
 mod firewall;
 mod moves;
+mod offload;
 mod paths;
 mod slowdown;
 mod undo;
@@ -60,6 +61,7 @@ impl Reader {
                 indirect = paths::impacts(index.insert(Index::of(state, leading)), next, &losses);
             }
         }
+        effect.warnings.extend(offload::warning(state, next));
         let moves = Moves::between(state, next);
         for mut change in changes {
             if let Some(exposure) = change.exposure.take() {

@@ -74,7 +74,7 @@ time_vm_queries() {
 time_gateway_failures() {
     cargo build --workspace --bins --test lab || return
     printf '%-30s %14s %12s\n' 'debug build; longest gap, ms' 'from the VLAN' 'between VMs'
-    cargo test --workspace --test lab -- gateway::failures::exclusive_ --nocapture --test-threads 1 2>&1 |
+    cargo test --workspace --test lab -- gateway::{failures,shared}::exclusive_ --nocapture --test-threads 1 2>&1 |
         tee $out/gateway.log | sed -n 's/.*GAP //p'
 }
 

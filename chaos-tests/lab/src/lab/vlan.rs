@@ -1,6 +1,6 @@
-//! A VLAN of the site with one machine on it, for gateways.
+//! VLANs of the site with one machine on each, for gateways.
 //!
-//! The fabric's bridge is the physical switch. The machine is a VM behind an access port of a switch that no
+//! The fabric's bridge is the physical switch. A machine is a VM behind an access port of a switch that no
 //! controller knows. That switch also counts the frames that no gateway may send.
 
 use asterism_xapi_sim::{InterfaceSpec, Value};
@@ -20,7 +20,8 @@ pub const TAG: u16 = 120;
 #[derive(Debug)]
 pub(crate) struct Vlan {
     switch: Host,
-    machine: Vm,
+    /// The first one is [`OFFICE`].
+    machines: Vec<Vm>,
 }
 
 impl Lab {
@@ -33,19 +34,13 @@ impl Lab {
         let name = HostName::new(POOLS_MAX + 4, 1);
         let switch = Host::build(name, &self.fabric, &self.dir.join(OFFICE), OvsdbListen::Tcp)?;
         switch.join_site(&self.fabric)?;
-        switch.vsctl().run(&format!("add-br {OFFICE} {SITE_BRIDGE} {TAG}"))?;
-        let bridge = BridgeRef::Named(OFFICE.into());
-        let spec = VmSpec { name: OFFICE.into(), cidr, ..VmSpec::new(network, bridge, name) };
-        let machine = Vm::build(spec, u16::MAX)?;
-        machine.plug(&switch)?;
-        for flow in [
-            "priority=3,cookie=1,dl_dst=01:80:c2:00:00:00,actions=drop".to_owned(),
-            format!("priority=2,dl_vlan={TAG},actions=normal"),
-            "priority=1,cookie=1,actions=drop".to_owned(),
-        ] {
+        for flow in
+            ["priority=3,cookie=1,dl_dst=01:80:c2:00:00:00,actions=drop", "priority=1,cookie=1,actions=drop"]
+        {
             switch.ofctl("add-flow", SITE_BRIDGE, &format!("in_port={SITE_NIC},{flow}"))?;
         }
-        self.vlan = Some(Vlan { switch, machine });
+        self.vlan = Some(Vlan { switch, machines: Vec::new() });
+        self.add_site_machine(OFFICE, TAG, network, cidr)?;
         for host in self.hosts.values().filter(|host| host.name().pool == pool) {
             host.join_site(&self.fabric)?;
             let Some(xapi) = self.xapi.get(&pool).map(|pool| pool.simulator()) else { continue };
@@ -57,6 +52,28 @@ impl Lab {
             })?;
         }
         Ok(self.gateway(pool))
+    }
+
+    /// Starts a machine on a VLAN of its own. Probes count it among the VMs of `network`.
+    ///
+    /// # Errors
+    /// When [`Lab::add_vlan`] has not built the site, or a program fails.
+    pub fn add_site_machine(&mut self, name: &str, tag: u16, network: &str, cidr: Cidr) -> Result<()> {
+        let Some(Vlan { switch, machines }) = &mut self.vlan else {
+            return Err(LabError::Invalid { what: "the laboratory has no site".into() });
+        };
+        switch.vsctl().run(&format!("add-br {name} {SITE_BRIDGE} {tag}"))?;
+        switch.ofctl(
+            "add-flow",
+            SITE_BRIDGE,
+            &format!("in_port={SITE_NIC},priority=2,dl_vlan={tag},actions=normal"),
+        )?;
+        let spec = VmSpec::new(network, BridgeRef::Named(name.into()), switch.name());
+        let number = u16::MAX - u16::try_from(machines.len()).unwrap_or_default();
+        let machine = Vm::build(VmSpec { name: name.into(), cidr, ..spec }, number)?;
+        machine.plug(switch)?;
+        machines.push(machine);
+        Ok(())
     }
 
     /// Gives the network [`OFFICE`] of a XAPI pool another VLAN, host by host. Returns its bridge.
@@ -88,10 +105,15 @@ impl Lab {
 
     /// The machine on the VLAN, if there is one.
     pub fn office(&self) -> Option<&Vm> {
-        self.vlan.as_ref().map(|vlan| &vlan.machine)
+        self.site_machines().next()
     }
 
-    /// How many BPDUs and frames outside of the VLAN the site has received.
+    /// The machines on all VLANs.
+    pub fn site_machines(&self) -> impl Iterator<Item = &Vm> {
+        self.vlan.iter().flat_map(|vlan| &vlan.machines)
+    }
+
+    /// How many BPDUs and frames outside of its VLANs the site has received.
     ///
     /// # Errors
     /// When its switch does not answer.

@@ -22,7 +22,7 @@ impl Lab {
     pub fn vm(&self, name: &str) -> Result<&Vm> {
         self.vms
             .get(name)
-            .or(self.office().filter(|it| it.name() == name))
+            .or_else(|| self.site_machines().find(|it| it.name() == name))
             .ok_or_else(|| unknown("VM", name, self.vms.keys()))
     }
 
@@ -152,7 +152,7 @@ impl Lab {
     /// # Errors
     /// When `ip` fails.
     pub fn pin_neighbours(&self, network: &str) -> Result<()> {
-        let vms = || self.vms().chain(self.office()).filter(|vm| vm.spec().network == network);
+        let vms = || self.vms().chain(self.site_machines()).filter(|vm| vm.spec().network == network);
         let entry =
             |vm: &Vm| format!("neigh replace {} lladdr {} dev eth0 nud permanent\n", vm.address(), vm.mac());
         let entries: String = vms().map(entry).collect();

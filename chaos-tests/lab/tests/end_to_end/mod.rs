@@ -29,6 +29,7 @@ mod mtu;
 mod neighbours;
 mod openflow;
 mod operation;
+mod options;
 mod orchestra;
 mod overload;
 mod pager;

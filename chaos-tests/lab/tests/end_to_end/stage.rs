@@ -233,7 +233,7 @@ pub(crate) fn assert_gaps_below(
 /// Asserts that a broadcast reaches each other running machine of its network once, and none of another.
 pub(crate) fn assert_broadcasts_arrive_once(lab: &Lab) -> Result<()> {
     let runs = |vm: &&Vm| lab.running_hosts().any(|host| host.name() == vm.host());
-    let machines = || lab.vms().filter(runs).chain(lab.office());
+    let machines = || lab.vms().filter(runs).chain(lab.site_machines());
     let mut probe = lab.broadcast_probe(&machines().map(Vm::name).collect::<Vec<_>>())?;
     machines().try_for_each(|from| probe.broadcast(from, from.name().as_bytes()))?;
     for (to, received) in probe.listen(CALM / 2, PATIENCE)? {

@@ -8,6 +8,7 @@ mod failures;
 mod firewall;
 mod operation;
 mod probes;
+mod shared;
 
 use asterism_lab::{
     Cidr, HostName, Lab, OFFICE, Result,

@@ -10,7 +10,7 @@ use super::{
 };
 
 /// Sends a BPDU, and broadcasts with one and with two VLAN tags.
-const STRAYS: &str = "
+pub(super) const STRAYS: &str = "
 import socket
 link = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
 link.bind(('eth0', 0))

@@ -190,14 +190,14 @@ impl Monitors {
     fn start(world: &World) -> Result<Self> {
         let lab: &Lab = &world.lab;
         let (forbidden, enforced) = firewall::enforce(lab, &world.options)?;
-        let machines = || lab.office().into_iter().chain(lab.vms().filter(|vm| !firewall::is_denied(vm)));
+        let vms = || lab.vms().filter(|vm| !firewall::is_denied(vm));
         let probe = lab.probe(
             &ProbePlan::new()
                 .batched()
                 .with_control()
-                .all_pairs(machines(), Duration::from_millis(PROBE_INTERVAL_MS)),
+                .all_pairs(lab.office().into_iter().chain(vms()), Duration::from_millis(PROBE_INTERVAL_MS)),
         )?;
-        let broadcasters = Broadcasters::start(machines())?;
+        let broadcasters = Broadcasters::start(lab.site_machines().chain(vms()))?;
         probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, |_| true)?;
         let (rows, since) = (lab.rows()?, probe.mark());
         Ok(Self { probe, forbidden, enforced, broadcasters, rows, since, since_ms: world.record.now_ms() })

@@ -7,7 +7,7 @@ use std::{
 };
 
 use asterism_api::v1::{Consistency, GetSettingsRequest};
-use asterism_lab::{BridgeRef, Cidr, Lab, LabError, Result, VmSpec};
+use asterism_lab::{BridgeRef, Cidr, Lab, LabError, Result, SITE_BRIDGE, VmSpec};
 
 use super::{
     Options, client_pool::ClientPool, disk::Disk, firewall, nemesis, record::Record, traffic::Site,
@@ -20,6 +20,8 @@ pub(super) const MAIN: &str = "blue";
 pub(super) const OTHER: &str = "red";
 /// A third one, which always has shared tunnels and is never changed. The others may share them.
 pub(super) const BYSTANDER: &str = "teal";
+/// Its VLAN, if it shares the tunnels of a network with a gateway.
+const BYSTANDER_TAG: u16 = 130;
 /// Number of VMs in the second and third network; enough to detect a leak.
 const OTHER_VMS: usize = 2;
 /// Number of spare controllers, if the laboratory has room.
@@ -56,7 +58,7 @@ pub(super) fn build(options: &Options) -> Result<World> {
         lab.create_network(network, &Vec::from_iter(1..=options.pools), &words)?;
     }
     if let Some(pool) = nemesis::gateway_pool(options) {
-        add_gateway(&mut lab, pool)?;
+        add_gateways(&mut lab, pool, is_main_shared(options))?;
     }
     add_vms(&mut lab)?;
     firewall::prepare(&mut lab, options)?;
@@ -78,9 +80,12 @@ pub(super) fn site(lab: &Lab) -> Site {
     }
 }
 
-/// In two thirds of the runs without a gateway.
+/// In two thirds of the runs without a gateway, and in half of those with one in a static pool.
 pub(super) fn is_main_shared(options: &Options) -> bool {
-    nemesis::gateway_pool(options).is_none() && !options.seed.is_multiple_of(3)
+    match nemesis::gateway_pool(options) {
+        None => !options.seed.is_multiple_of(3),
+        Some(pool) => pool > options.xapi_pools && options.seed % 4 == 3,
+    }
 }
 
 fn mount_disks(lab: &mut Lab, controllers: u8) -> Result<BTreeMap<u8, Disk>> {
@@ -98,9 +103,16 @@ fn mount_disks(lab: &mut Lab, controllers: u8) -> Result<BTreeMap<u8, Disk>> {
     (1..=controllers).map(mount).collect()
 }
 
-fn add_gateway(lab: &mut Lab, pool: u8) -> Result<()> {
-    let gateway = lab.add_vlan(pool, MAIN, Cidr::new([172, 16, 254, 1].into(), 16))?;
-    lab.ctl(&format!("network update {MAIN} --gateway {gateway} --yes --wait verified")).map(drop)
+fn add_gateways(lab: &mut Lab, pool: u8, is_shared: bool) -> Result<()> {
+    let cidr = Cidr::new([172, 16, 254, 1].into(), 16);
+    let mut gateways = vec![(MAIN, lab.add_vlan(pool, MAIN, cidr)?)];
+    if is_shared {
+        lab.add_site_machine("workshop", BYSTANDER_TAG, BYSTANDER, cidr)?;
+        gateways.push((BYSTANDER, format!("p{pool}:{SITE_BRIDGE},vlan={BYSTANDER_TAG}")));
+    }
+    gateways.iter().try_for_each(|(network, gateway)| {
+        lab.ctl(&format!("network update {network} --gateway {gateway} --yes --wait verified")).map(drop)
+    })
 }
 
 fn add_vms(lab: &mut Lab) -> Result<()> {

@@ -99,16 +99,18 @@ impl<'a> Case<'a> {
         if gap.is_main || gap.is_bystander {
             faults.retain(|fault| !fault.effect.converts());
         }
-        if !gap.is_main {
+        let has_main_tunnels = gap.is_main || gap.is_bystander && timeline.is_main_shared;
+        if !has_main_tunnels {
             faults.retain(|fault| {
                 !matches!(fault.effect, Effect::LinkDown(_) | Effect::VlanBroken(_) | Effect::VlanGone)
             });
-            let may_share = gap.is_bystander || faults.iter().any(|it| it.effect == Effect::TunnelChange);
+            let may_share =
+                timeline.gateway_pool.is_none() && faults.iter().any(|it| it.effect == Effect::TunnelChange);
             if !(timeline.is_main_shared && may_share) {
                 faults.retain(|fault| !matches!(fault.effect, Effect::Move(_)));
             }
         }
-        let gateway_pool = timeline.gateway_pool.filter(|_| gap.is_main);
+        let gateway_pool = timeline.gateway_pool.filter(|_| has_main_tunnels);
         Self {
             gap,
             faults,

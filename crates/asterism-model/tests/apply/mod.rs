@@ -10,6 +10,7 @@ mod history;
 mod kept_drains;
 mod level;
 mod mesh;
+mod options;
 mod pool;
 mod refusals;
 mod session;

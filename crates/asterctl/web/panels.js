@@ -18,8 +18,8 @@ import {
   note,
   prose,
   time,
-  vmHref,
   vmLink,
+  vmLinks,
 } from "./widgets.js";
 
 const FEW_ALARMS = 5;
@@ -78,9 +78,7 @@ function vmLine(label, interfaces) {
   if (!interfaces) return null;
   const known = new Map(readVms().data?.items.map((vm) => [`${vm.host} ${vm.port}`, vm]));
   const found = interfaces.map((it) => known.get(`${it.host} ${it.port}`) ?? it);
-  // A VM may have several interfaces.
-  const vms = [...new Map(found.map((vm) => [vmHref(vm), vm])).values()];
-  return h("p", h("strong", label), listed(vms, vmLink, FEW_VMS));
+  return h("p", h("strong", label), vmLinks(found, FEW_VMS));
 }
 
 export const alarmsAbout = (type, name) => alarmList(alarmsOf(type, name));

@@ -1,12 +1,20 @@
 // The state, searchable text and table of networks, hosts, pools and VMs.
 
 import { h } from "./dom.js";
-import { alarmsOf } from "./store.js";
-import { compareNames, counted, isMesh, matches, term, vlanName, vmName } from "./text.js";
-import { badge, hostLink, listed, networkLink, poolLink, table, time, vmLink } from "./widgets.js";
+import { href } from "./route.js";
+import { alarmsOf, readVms } from "./store.js";
+import { compareNames, compareVms, counted, isMesh, matches, poolOf, term, vlanName, vmName } from "./text.js";
+import { badge, hostLink, listed, networkLink, poolLink, table, time, vmLink, vmLinks } from "./widgets.js";
 
 const SEVERITIES = ["critical", "warning", "unknown", "note", "ok"];
 const UNKNOWN = ["unknown", "unknown"];
+const FEW_VMS = 3;
+export const FIREWALL_STATES = {
+  off: ["unknown", "off: all traffic passes"],
+  audit: ["warning", "audit: all traffic passes"],
+  enforce: ["ok", "enforce"],
+};
+const NONE = h("span.muted", "none");
 
 // The leader's first attempt to connect has not ended yet.
 const isUntried = ({ session, last_error }) => session === "connecting" && !last_error;
@@ -64,45 +72,67 @@ export function replicaState({ node, status, refused, is_drained }) {
   return stateOf(alarms, status.leader === null && status.role, status.role);
 }
 
-function problemsFirst(items, state) {
-  const ranks = new Map(items.map((item) => [item, SEVERITIES.indexOf(state(item)[0])]));
-  return items.toSorted((a, b) => ranks.get(a) - ranks.get(b) || compareNames(a.name, b.name));
+/** Among equal states, the item with the larger `harm` is first. */
+function problemsFirst(items, state, harm = () => 0) {
+  const ranked = items.map((item) => ({ item, rank: SEVERITIES.indexOf(state(item)[0]), harm: harm(item) }));
+  ranked.sort((a, b) => a.rank - b.rank || b.harm - a.harm || compareNames(a.item.name, b.item.name));
+  return ranked.map(({ item }) => item);
 }
 
-export function networkTable(networks, query) {
-  const words = ({ name, vni, pools }) => [name, vni, Object.entries(pools).map(([pool, it]) => [pool, it.bridge])];
-  return table(
-    "networks",
-    problemsFirst(
-      networks.filter((it) => matches(query, words(it))),
-      networkState,
-    ),
-    {
-      Network: (it) => networkLink(it.name),
-      State: (it) => badge(networkState(it)),
-      Isolated: isolation,
-      Pools: (it) => listed(Object.keys(it.pools), poolLink, 3),
-      Root: (it) => (isMesh(it) ? "none (mesh)" : hostLink(it.root)),
-      "Links up": ({ status }) => status && `${status.links_up} of ${status.links}`,
-      Type: (it) => `${it.encapsulation}${it.is_encrypted ? ", encrypted" : ""}`,
-      VNI: ({ vni, sharing }) => (vni && sharing ? `${vni} (VLAN ${sharing.vlan})` : vni),
-    },
-  );
+/** The interfaces of VMs, by the name of their network, host or pool. @param {(vm: object) => string} owner */
+const vmsBy = (owner) => Map.groupBy(readVms().data?.items.toSorted(compareVms) ?? [], owner);
+
+/** @param {object[] | undefined} interfaces @param {boolean} isKnown whether no interface means no VM */
+function vmCell(interfaces, isKnown = true) {
+  if (interfaces) return h("div.wrapped", vmLinks(interfaces, FEW_VMS));
+  return isKnown && readVms().data ? NONE : h("span.muted", "unknown");
+}
+
+export function networkTable(networks, query, limit = Infinity) {
+  const vms = vmsBy((vm) => vm.network);
+  const words = ({ name, description, vni, pools, gateway, firewall }) => [
+    [name, description, vni, gateway && vlanName(gateway), firewall?.mode, vms.get(name)?.map(vmName)],
+    Object.entries(pools).map(([pool, it]) => [pool, it.bridge]),
+  ];
+  const harmedVms = ({ name }) =>
+    alarmsOf("network", name).flatMap((alarm) => alarm.vms?.filter((vm) => vm.network === name) ?? []).length;
+  const found = networks.filter((it) => matches(query, words(it)));
+  return table("networks", problemsFirst(found, networkState, harmedVms).slice(0, limit), {
+    Network: (it) => [
+      networkLink(it.name),
+      it.is_encrypted && [" ", badge(["note", "encrypted"])],
+      it.description && h("div.wrapped.muted", h("bdi", it.description)),
+    ],
+    State: (it) => badge(networkState(it)),
+    VMs: (it) => vmCell(vms.get(it.name)),
+    Gateway: gatewayCell,
+    Firewall: firewallCell,
+    Pools: (it) => listed(Object.keys(it.pools), poolLink, 3),
+  });
 }
 
 /** A removed gateway counts until its host has closed it. */
-function isolation({ gateway, still_open }) {
-  if (still_open) return badge(["critical", "no: still open"]);
-  return gateway ? h("strong", `no: ${vlanName(gateway)}`) : "yes";
+function gatewayCell({ gateway, still_open }) {
+  if (still_open) return badge(["critical", "still open"]);
+  return gateway ? `${vlanName(gateway)} in ${gateway.pool}` : NONE;
+}
+
+/** @param {{ name: string, firewall?: { mode: keyof FIREWALL_STATES } }} network */
+function firewallCell({ name, firewall }) {
+  if (!firewall) return NONE;
+  const [severity, title] = FIREWALL_STATES[firewall.mode];
+  return h("a", { href: href("firewall", name), title }, badge([severity, firewall.mode]));
 }
 
 export function hostTable(hosts, query) {
   const addresses = (host) => Object.values(host.transports).map((it) => it.address);
   const found = hosts.filter((it) => matches(query, [it.name, it.ovsdb, addresses(it), it.xapi?.uuid]));
+  const vms = vmsBy((vm) => vm.host);
   return table("hosts", problemsFirst(found, hostState), {
     Host: (it) => hostLink(it.name),
     State: (it) => badge(hostState(it)),
-    Roles: (it) => listed(it.offices, role, 2),
+    VMs: (it) => vmCell(vms.get(it.name), it.status?.session === "connected"),
+    Roles: (it) => h("div.wrapped", listed(it.offices, role, 2)),
     "Tunnels up": ({ status }) => status?.session === "connected" && `${status.tunnels_up} of ${status.tunnels}`,
     Addresses: (it) => listed(addresses(it), String, 3),
     "Open vSwitch": (it) => it.status?.ovs_version,
@@ -114,11 +144,13 @@ export const role = (it) => [it.is_coming && "next ", term(it.rank), " in ", net
 export function poolTable({ pools, hosts }, query) {
   const state = (pool) => poolState(pool, hosts);
   const found = pools.filter((it) => matches(query, [it.name, it.xapi?.addresses, it.xapi?.uuid]));
+  const vms = vmsBy((vm) => poolOf(vm.host));
   return table("pools", problemsFirst(found, state), {
     Pool: (it) => poolLink(it.name),
     State: (it) => badge(state(it)),
     Type: (it) => (it.xapi ? it.xapi.status?.version || "XAPI" : "static"),
     Hosts: (it) => it.hosts.length,
+    VMs: (it) => vmCell(vms.get(it.name)),
     Networks: (it) => listed(it.networks, networkLink),
   });
 }
@@ -135,10 +167,5 @@ export function vmTable(vms, query) {
     Addresses: (it) => listed(it.addresses, String, 3),
     Port: (it) => it.port,
   };
-  return table(
-    "VMs",
-    found.sort((a, b) => compareNames(vmName(a), vmName(b))),
-    columns,
-    (it) => `${it.host} ${it.port}`,
-  );
+  return table("VMs", found.sort(compareVms), columns, (it) => `${it.host} ${it.port}`);
 }

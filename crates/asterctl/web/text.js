@@ -46,6 +46,9 @@ export function vlanName({ vlan, confirmed, bridge }) {
 /** Sorts h2 before h10. */
 export const compareNames = new Intl.Collator("en", { numeric: true }).compare;
 
+/** @param {object} a @param {object} b */
+export const compareVms = (a, b) => compareNames(vmName(a), vmName(b));
+
 /** Shortens in the middle, since host names mostly differ at their end. */
 export function shorten(text, length) {
   if (text.length <= length) return text;

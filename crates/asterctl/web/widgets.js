@@ -17,6 +17,10 @@ const vmId = ({ vm, host }) => (/^\d+$/.test(vm) ? { id: vm, pool: host.split("/
 export const vmHref = (vm) => href("vms", vm.host, vm.vm ? vmId(vm) : { port: vm.port });
 export const vmLink = (vm) => h("a", { href: vmHref(vm) }, h("bdi", vmName(vm)));
 
+/** Links each VM once, though it may have several interfaces. @param {object[]} interfaces @param {number} limit */
+export const vmLinks = (interfaces, limit) =>
+  listed([...new Map(interfaces.map((vm) => [vmHref(vm), vm])).values()], vmLink, limit);
+
 export const badge = ([severity, text]) => h("span.badge", { class: severity }, text);
 export const note = (...text) => h("p.muted", text);
 export const card = (title, ...content) => h("section.card", title && h("h2", title), content);

@@ -4,6 +4,7 @@ import { networkPath, request } from "../api.js";
 import { changeButton } from "../changes/dialog.js";
 import { h } from "../dom.js";
 import { read } from "../store.js";
+import { FIREWALL_STATES } from "../tables.js";
 import { badge, card, facts, heading, hostLink, listed, loaded, networkLink, note, prose, table } from "../widgets.js";
 
 /**
@@ -11,7 +12,7 @@ import { badge, card, facts, heading, hostLink, listed, loaded, networkLink, not
  * @typedef {Record<"from" | "to" | "from_address" | "to_address" | "service" | "host" | "text", string>} Attempt
  * @typedef {object} Firewall
  * @property {string} network
- * @property {keyof MODES} mode
+ * @property {keyof FIREWALL_STATES} mode
  * @property {string} default
  * @property {string} fail
  * @property {string[]} routers
@@ -28,13 +29,7 @@ import { badge, card, facts, heading, hostLink, listed, loaded, networkLink, not
  * @property {string[]} gaps
  */
 
-const MODES = {
-  off: ["unknown", "off: all traffic passes"],
-  audit: ["warning", "audit: all traffic passes"],
-  enforce: ["ok", "enforce"],
-};
-
-/** @param {{ networks: { name: string, firewall?: { mode: keyof MODES } }[] }} status @param {string} network */
+/** @param {{ networks: { name: string, firewall?: Pick<Firewall, "mode"> }[] }} status @param {string} network */
 export function firewallPage({ networks }, network) {
   const found = networks.find((it) => it.name === network);
   const title = ["Firewall of ", networkLink(network)];
@@ -50,7 +45,7 @@ export function firewallPage({ networks }, network) {
   return [
     heading(
       title,
-      MODES[found.firewall.mode],
+      FIREWALL_STATES[found.firewall.mode],
       changeButton("Settings", "firewall", { network }),
       changeButton("Delete", "firewall-delete", { network }),
     ),

@@ -49,6 +49,7 @@ export function networkPage(status, name) {
       button("Rename", "rename"),
       button("Delete", "delete"),
     ),
+    network?.description ? note(h("bdi", network.description)) : null,
     loaded(read(`${networkPath(name)}/topology`, { intervalMs: 1000 }), (topology) => [
       h(
         "div.columns",
@@ -59,8 +60,8 @@ export function networkPage(status, name) {
         "div.columns",
         h(
           "div.stack",
-          card("Explanation", explanation(networkPath(name))),
           vmCard((vm) => vm.network === name),
+          card("Explanation", explanation(networkPath(name))),
         ),
         network && h("div.stack", attachCard(network, status.pools), settingsCard(network, topology)),
       ),
@@ -92,9 +93,9 @@ function gatewayBanner({ host, problem }) {
   return h("p.banner.warning", h("strong", "Gateway"), " at ", hostLink(host), ": ", prose(problem));
 }
 
-function sharingText({ vlan, shared_with }) {
-  const others = shared_with.length > 0 ? listed(shared_with, networkLink, 20) : "no other network yet";
-  return ["shared with ", others, `; VLAN ${vlan}`];
+function sharingText({ shared_with }) {
+  const others = shared_with.length > 0 ? listed(shared_with, networkLink) : "no other network yet";
+  return ["shared with ", others];
 }
 
 /** Only the topology names all networks that share the tunnels. */
@@ -111,7 +112,6 @@ function settingsCard(network, { sharing }) {
   return card(
     "Settings",
     facts({
-      Description: network.description,
       Encapsulation: network.encapsulation,
       VNI: network.vni,
       Tunnels: sharing ? sharingText(sharing) : "own",

@@ -9,6 +9,8 @@ import { hostState, networkState, networkTable, poolState, replicaState } from "
 import { counted } from "../text.js";
 import { badge, card, heading } from "../widgets.js";
 
+const FEW_NETWORKS = 10;
+
 export function overviewPage({ alarms, networks, hosts, pools, cluster }) {
   return [
     heading("Overview", null, networks.length > 0 && changeButton("Create network", "create")),
@@ -25,8 +27,14 @@ export function overviewPage({ alarms, networks, hosts, pools, cluster }) {
       vmTile(hosts),
       tile("Controllers", cluster.replicas.map(replicaState)),
     ),
-    h("div.columns", card("Networks", networkTable(networks)), recentEvents()),
+    h("div.columns", networksCard(networks), recentEvents()),
   ];
+}
+
+/** @param {object[]} networks */
+function networksCard(networks) {
+  const all = networks.length > FEW_NETWORKS && h("a", { href: href("networks") }, `All ${networks.length} networks`);
+  return card("Networks", networkTable(networks, "", FEW_NETWORKS), all);
 }
 
 const tile = (title, states) => countTile(title, states.length, states.length > 0 && summary(states));

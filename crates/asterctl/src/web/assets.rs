@@ -20,6 +20,7 @@ const FILES: &[(&str, &str)] = embed![
     "/changes/network-form.js",
     "/changes/network.js",
     "/changes/preview.js",
+    "/changes/sharing.js",
     "/dom.js",
     "/guide.js",
     "/icon.svg",

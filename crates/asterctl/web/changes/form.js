@@ -17,8 +17,11 @@ export const editing =
 export function input(object, name, attributes) {
   const parse = attributes.type === "number" ? Number : String;
   const oninput = editing(({ value }) => (object[name] = value ? parse(value) : undefined));
-  return h("input", { name, value: object[name] ?? "", autocomplete: "off", oninput, ...attributes });
+  return h("input", { name, value: object[name] ?? "", autocomplete: "off", oninput, oninvalid: unfold, ...attributes });
 }
+
+/** A browser can't report an invalid control that is folded away. @param {{ target: Element }} event */
+const unfold = ({ target }) => target.closest("details")?.setAttribute("open", "");
 
 export function choice(object, name, options, attributes) {
   const onchange = editing(({ value }) => (object[name] = value || undefined));

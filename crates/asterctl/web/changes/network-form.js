@@ -11,7 +11,7 @@ export const NAME = {
   title: "Letters, digits, dots, underscores and hyphens, starting with a letter or digit",
 };
 const ENCAPSULATIONS = [
-  ["vxlan", "VXLAN"],
+  ["vxlan", "VXLAN (recommended)"],
   ["gre", "GRE"],
   ["geneve", "Geneve"],
 ];
@@ -20,8 +20,8 @@ const SHAPES = [
   ["mesh", "Mesh: direct tunnels"],
 ];
 const TUNNELS = [
+  ["shared", "Shared (recommended)"],
   ["own", "Own"],
-  ["shared", "Shared with equal networks"],
 ];
 const RESILIENCES = [
   ["dual", "Dual: center and standby"],
@@ -39,63 +39,86 @@ const ENCRYPTIONS = [
 
 const HELP = {
   Encapsulation: "The tunnel protocol. Firewalls between the hosts must let it pass.",
-  VNI: "The number that identifies this network in tunnels.",
+  VNI: "The number that identifies this network in tunnels. A fixed one needs own tunnels.",
   MTU: "The largest IP packet of a VM. With the tunnel's headers, it must fit the transport.",
-  Tunnels: "Networks with equal pools and settings can share tunnels, and fail over like one. It costs 4 bytes of MTU.",
+  Tunnels:
+    "Networks with equal pools and settings share tunnels, and fail over like one. " +
+    "Own tunnels have 4 more bytes of MTU, and carry guests' VLAN tags without a setting on the hosts.",
   Shape: "Stars need few tunnels. A mesh has the shortest paths, and a tunnel for each pair of hosts.",
   Resilience: "With a standby, switches fail over by themselves. Without one, they wait for an election.",
   "Failure detection": "Fast detection sends more probes, and costs the hosts more CPU time.",
   Encryption: "IPsec between the hosts. Hosts that can't encrypt are left out.",
-  Gateway: "Joins the network to a VLAN of one pool's hosts. The network is then no longer isolated.",
   "Preferred pool-center": "The pool that carries the traffic between pools while it is available.",
+  "Preferred star-center": "The host that carries the traffic of its pool while it is available.",
 };
 
-/** Name, encapsulation and VNI can be chosen only for a new network. */
-export function networkForm(config, status, isNew) {
-  const number = (name, max) =>
-    input(config, name, { type: "number", min: 1, max, placeholder: "automatic", required: !isNew });
-  const pools = Object.keys(config.pools).map((pool) => [pool, pool]);
+/** Name, encapsulation and VNI can be chosen only for a new network. `obstacle` says why it can't share tunnels. */
+export function networkForm(config, status, isNew, obstacle) {
+  const description = field("Description", input(config, "description", { maxlength: 255 }));
   return [
-    isNew && field("Name", input(config, "name", NAME)),
+    isNew ? field("Name", input(config, "name", NAME)) : description,
     h(
       "fieldset",
-      h("legend", "Pools, with transport and preferred star-center"),
+      h("legend", "Pools"),
       status.pools.length === 0 && note("Add a pool first, on the page Pools."),
-      status.pools.map(({ name }) =>
-        poolRow(
-          config,
-          name,
-          status.hosts.filter((it) => poolOf(it.name) === name),
-        ),
+      status.pools.map(({ name }) => poolRow(config, name, hostsOf(status, name))),
+    ),
+    gatewayFields(config),
+    config.gateway && note("The network joins this VLAN, and is then no longer isolated."),
+    h(
+      "details",
+      h("summary", "More options"),
+      h(
+        "div.stack",
+        isNew && description,
+        rareFields(config, status, isNew, obstacle),
+        config.shape === "mesh" && note("A mesh does not use resilience, detection and preferred centers."),
+        h("details", h("summary", "What do the options mean?"), facts(HELP)),
       ),
     ),
-    h("details", h("summary", "The defaults suit most networks. What do the options mean?"), facts(HELP)),
-    h(
-      "div.fields",
-      isNew && field("Encapsulation", choice(config, "encapsulation", ENCAPSULATIONS)),
-      isNew && field("VNI", number("requested_vni", 2 ** 24 - 1)),
-      field("MTU", number("mtu", 2 ** 16 - 1)),
-      field("Tunnels", tunnels(config, isNew)),
-      field("Shape", choice(config, "shape", SHAPES)),
-      field("Resilience", choice(config, "resilience", RESILIENCES)),
-      field("Failure detection", choice(config, "detection", DETECTIONS)),
-      field("Encryption", encryption(config)),
-      field("Preferred pool-center", choice(config, "preferred_pool", [["", "No preference"], ...pools])),
-    ),
-    gatewayFields(config, pools),
-    field("Description", input(config, "description", { maxlength: 255 })),
-    config.shape === "mesh" && note("A mesh does not use resilience, detection and preferred centers."),
+    obstacle && h("p.banner.note", `This network gets its own tunnels, since ${obstacle}.`),
   ];
 }
 
-function gatewayFields(config, pools) {
-  const { gateway } = config;
-  const onchange = editing(({ value }) => (config.gateway = value ? { ...gateway, pool: value } : undefined));
-  const allow = editing(({ checked }) => (gateway.allow_unencrypted = checked || undefined));
-  const options = [["", "None: isolated"], ...pools.map(([pool]) => [pool, `To a VLAN of ${pool}`])];
+/** @param {{ hosts: { name: string }[] }} status @param {string} pool */
+const hostsOf = ({ hosts }, pool) => hosts.filter((it) => poolOf(it.name) === pool);
+
+/** @param {object} config @param {object} status @param {boolean} isNew @param {string} [obstacle] */
+function rareFields(config, status, isNew, obstacle) {
+  const number = (name, max) =>
+    input(config, name, { type: "number", min: 1, max, placeholder: "automatic", required: !isNew });
+  const preference = (object, name, values) =>
+    choice(object, name, [["", "No preference"], ...values.map((it) => [it, it])]);
+  const starCenter = ([pool, attachment]) => {
+    const names = hostsOf(status, pool).map((host) => host.name.split("/")[1]);
+    const control = preference(attachment, "preferred_host", names);
+    return h("div", { key: pool }, field(`Preferred star-center of ${pool}`, control));
+  };
+  // The configuration of an existing network may omit `own`.
+  const tunnels = { value: obstacle ? "own" : (config.tunnels ?? "own"), disabled: Boolean(obstacle) };
   return h(
     "div.fields",
-    field("Gateway", select({ name: "gateway", value: gateway?.pool ?? "", onchange }, options)),
+    field("Encryption", encryption(config)),
+    field("MTU", number("mtu", 2 ** 16 - 1)),
+    isNew && field("Encapsulation", choice(config, "encapsulation", ENCAPSULATIONS)),
+    isNew && field("VNI", number("requested_vni", 2 ** 24 - 1)),
+    field("Tunnels", choice(config, "tunnels", TUNNELS, tunnels)),
+    field("Shape", choice(config, "shape", SHAPES)),
+    field("Resilience", choice(config, "resilience", RESILIENCES)),
+    field("Failure detection", choice(config, "detection", DETECTIONS)),
+    field("Preferred pool-center", preference(config, "preferred_pool", Object.keys(config.pools))),
+    Object.entries(config.pools).map(starCenter),
+  );
+}
+
+function gatewayFields(config) {
+  const { gateway, pools } = config;
+  const onchange = editing(({ value }) => (config.gateway = value ? { ...gateway, pool: value } : undefined));
+  const allow = editing(({ checked }) => (gateway.allow_unencrypted = checked || undefined));
+  const options = [["", "None: isolated"], ...Object.keys(pools).map((pool) => [pool, `To a VLAN of ${pool}`])];
+  return h(
+    "div.fields",
+    field("Way out (gateway)", select({ name: "gateway", value: gateway?.pool ?? "", onchange }, options)),
     gateway && [
       field("Bridge or XCP-ng network", input(gateway, "bridge", { required: true })),
       field("VLAN tag", input(gateway, "vlan", { type: "number", min: 1, max: 4094, placeholder: "the bridge's own" })),
@@ -107,12 +130,6 @@ function gatewayFields(config, pools) {
         ),
     ],
   );
-}
-
-/** The configuration of an existing network may omit `own`. */
-function tunnels(config, isNew) {
-  if (isNew) return choice(config, "tunnels", [["", "The cluster's default"], ...TUNNELS]);
-  return choice(config, "tunnels", TUNNELS, { value: config.tunnels ?? "own" });
 }
 
 function encryption(config) {
@@ -129,11 +146,11 @@ function poolRow(config, pool, hosts) {
     transports.set(name, label ? `${name}: ${label}` : name);
   }
   const options = [...transports].sort();
-  const names = hosts.map((host) => host.name.split("/")[1]).map((name) => [name, name]);
   const onchange = editing(({ checked }) => {
     if (checked) config.pools[pool] = { transport: options[0][0] };
     else delete config.pools[pool];
     if (!checked && config.preferred_pool === pool) delete config.preferred_pool;
+    if (!checked && config.gateway?.pool === pool) delete config.gateway;
   });
   const checkbox = h("input", { type: "checkbox", checked: !!attachment, disabled: options.length === 0, onchange });
   return h(
@@ -141,11 +158,6 @@ function poolRow(config, pool, hosts) {
     { key: pool },
     h("label", checkbox, " ", pool),
     options.length === 0 && note("has no transport"),
-    attachment && [
-      choice(attachment, "transport", options, { "aria-label": `Transport in ${pool}` }),
-      choice(attachment, "preferred_host", [["", "No preference"], ...names], {
-        "aria-label": `Star-center of ${pool}`,
-      }),
-    ],
+    attachment && options.length > 1 && field(`Transport in ${pool}`, choice(attachment, "transport", options)),
   );
 }

@@ -7,6 +7,7 @@ import { counted, poolOf } from "../text.js";
 import { facts } from "../widgets.js";
 import { field, input } from "./form.js";
 import { NAME, networkForm } from "./network-form.js";
+import { loadFeatureLevel, obstacleToSharing, withPossibleTunnels } from "./sharing.js";
 
 const DEFAULTS = {
   encapsulation: "vxlan",
@@ -30,15 +31,17 @@ const FLAGS = {
   preferred_pool: "--prefer-pool",
 };
 
-export function createNetwork() {
-  const config = structuredClone(DEFAULTS);
+export async function createNetwork() {
+  const level = await loadFeatureLevel();
+  const config = { ...structuredClone(DEFAULTS), tunnels: "shared" };
+  const toSend = () => withPossibleTunnels(config, level);
   return {
     title: "Create a network",
     verb: "Create",
-    form: (status) => networkForm(config, status, true),
-    request: () => put(config, { "if-none-match": "*" }),
+    form: (status) => networkForm(config, status, true, obstacleToSharing(config, level)),
+    request: () => put(toSend(), { "if-none-match": "*" }),
     conflict: "A network with this name exists already.",
-    command: () => ["network", "create", config.name, ...flags(DEFAULTS, config, ["--encrypted"])],
+    command: () => ["network", "create", config.name, ...flags(DEFAULTS, toSend(), ["--encrypted"])],
     plan: (status) => h("p", `Network ${config.name} is created in ${extent(config, status)}.`),
     effect: "None. VMs can be attached once the network exists.",
     progress: (status) => progress(config, status),

@@ -130,14 +130,23 @@ function rule({ rules, groups }, entry) {
   };
 }
 
+/** A MAC address has several spellings. @param {string} name */
+const storedName = (name) => (name.startsWith("mac:") ? name.toLowerCase().replaceAll("-", ":") : name);
+
 /** @param {keyof Lists} section @param {string} verb @param {string} key @param {string} values @returns {Editor} */
 function list(section, verb, key, values) {
   return (policy, entry) => {
     const form = { name: entry, text: policy[section][entry]?.join("\n") ?? "" };
+    const patch = () => {
+      if (!entry && Object.hasOwn(policy[section], storedName(form.name))) {
+        throw new Error(`${form.name} is already among the ${section}. To change it, use its button Edit.`);
+      }
+      return { [section]: { [form.name]: lines(form.text) } };
+    };
     return {
       title: entry ? `Edit ${verb}: ${entry}` : `Add ${verb}`,
       form: () => [!entry && field(key, input(form, "name", REQUIRED)), linesField(values, form)],
-      patch: () => ({ [section]: { [form.name]: lines(form.text) } }),
+      patch,
       words: () => [verb, form.name, ...lines(form.text)],
     };
   };

@@ -1,7 +1,7 @@
 // Keeps the API's documents up to date. A view calls `read` while it is drawn; whatever the last drawing has
 // read is polled, and each new response draws again.
 
-import { request } from "./api.js";
+import { networkPath, request } from "./api.js";
 
 const TICK_MS = 250;
 /** The pause between two requests is at least this multiple of the response time, to spare a busy cluster. */
@@ -39,6 +39,11 @@ export const readCaller = () => read("whoami", { intervalMs: 60_000, load: () =>
 export const readStatus = () => read("status", { load: loadStatus });
 export const readVms = () => read("vms", { intervalMs: 5000, load: () => get("vms") });
 export const readVmEvents = () => read("vms/events", { intervalMs: 5000, load: () => get("vms/events") });
+/** @param {string} network */
+export function readFirewall(network) {
+  const path = `${networkPath(network)}/firewall`;
+  return read(path, { intervalMs: 3000, load: () => get(path) });
+}
 /** Newest first. */
 export const readEvents = () => read("events", { intervalMs: 1000, load: loadEvents });
 /** Worst first. */

@@ -49,6 +49,9 @@ export const compareNames = new Intl.Collator("en", { numeric: true }).compare;
 /** @param {object} a @param {object} b */
 export const compareVms = (a, b) => compareNames(vmName(a), vmName(b));
 
+/** The texts that occur more than once. @param {string[]} texts */
+export const repeated = (texts) => new Set(texts.toSorted().filter((text, i, sorted) => text === sorted[i - 1]));
+
 /** Shortens in the middle, since host names mostly differ at their end. */
 export function shorten(text, length) {
   if (text.length <= length) return text;

@@ -102,13 +102,13 @@ export function table(noun, rows, columns, key = (row) => row.name) {
   ];
 }
 
-/** `options` are pairs of value and label. */
+/** `options` are pairs of value and label, or of a heading and such pairs. */
 export function select(attributes, options) {
-  return h(
-    "select",
-    attributes,
-    options.map(([value, label]) => h("option", { key: value, value }, label)),
-  );
+  const option = ([key, content]) =>
+    Array.isArray(content)
+      ? content.length > 0 && h("optgroup", { key, label: key }, content.map(option))
+      : h("option", { key, value: key }, content);
+  return h("select", attributes, options.map(option));
 }
 
 /** A text field for the URL's parameter `q`. */

@@ -3,15 +3,18 @@
 import { networkPath, request } from "../api.js";
 import { h } from "../dom.js";
 import { note } from "../widgets.js";
-import { choice, editing, field, input } from "./form.js";
+import { choice, field, input } from "./form.js";
 import { NAME } from "./network-form.js";
+import { lines, pickMany, pickOne } from "./pickers.js";
+import { selectorOffers } from "./selectors.js";
 
 /**
  * @typedef {{ name: string, action: string, from: string, to: string, ports: string[] }} Rule
  * @typedef {Record<"groups" | "addresses", Record<string, string[]>>} Lists
  * @typedef {Lists & { mode: string, default: string, fail: string, routers: string[], rules: Rule[] }} Policy
  * @typedef {{ title: string, verb?: string, form?: () => unknown, patch: () => unknown, words: () => string[] }} Edit
- * @typedef {(policy: Policy, entry: string) => Edit} Editor
+ * @typedef {(policy: Policy, params: Record<string, string>) => Edit} Editor
+ * @typedef {(form: { name: string, text: string }, network: string, isNew: boolean) => unknown} ListFields
  */
 
 const NEW = { mode: "audit", default: "deny", fail: "open", routers: [], groups: {}, addresses: {}, rules: [] };
@@ -24,25 +27,25 @@ export const firewallChanges = () =>
     firewall: change(settings),
     "firewall-delete": change(() => removal("the firewall with all its rules", null, ["delete"])),
     rule: change(rule),
-    "rule-remove": change(({ rules }, name) =>
+    "rule-remove": change(({ rules }, { entry: name }) =>
       removal(`rule ${name}`, { rules: rules.filter((it) => it.name !== name) }, ["remove", name]),
     ),
-    group: change(list("groups", "group", "Name", `Selectors (${SELECTORS} or IP prefix)`)),
-    "group-remove": change((_, name) =>
+    group: change(list("groups", "group", groupFields)),
+    "group-remove": change((_, { entry: name }) =>
       removal(`group ${name}`, { groups: { [name]: null } }, ["group", name, "--remove"]),
     ),
-    addresses: change(list("addresses", "addresses", `Selector (${SELECTORS})`, "IP addresses or prefixes")),
-    "addresses-remove": change((_, vm) =>
+    addresses: change(list("addresses", "addresses", addressFields)),
+    "addresses-remove": change((_, { entry: vm }) =>
       removal(`the addresses of ${vm}`, { addresses: { [vm]: null } }, ["addresses", vm, "--remove"]),
     ),
   });
 
 /** Sends an edit as a merge patch, on the condition that the network is unchanged. @param {Editor} editor */
 function change(editor) {
-  return async ({ network = "", entry = "" }) => {
+  return async ({ network = "", entry = "", ...params }) => {
     const path = networkPath(network);
     const { data, etag } = await request({ path: `${path}/config`, body: undefined });
-    const { patch, words, ...parts } = editor({ ...NEW, ...data.firewall }, entry);
+    const { patch, words, ...parts } = editor({ ...NEW, ...data.firewall }, { network, entry, ...params });
     const query = { wait: "verified" };
     return {
       verb: "Apply",
@@ -65,17 +68,8 @@ const removal = (what, patch, words) => ({
 /** @param {string[]} values */
 const options = (...values) => values.map((value) => [value, value]);
 
-/** @param {string} text */
-const lines = (text) => text.split("\n").map((line) => line.trim()).filter(Boolean);
-
-/** Names and tags may contain spaces and commas. @param {string} label @param {{ text: string }} form */
-function linesField(label, form, required = true) {
-  const oninput = editing((/** @type {HTMLTextAreaElement} */ { value }) => (form.text = value));
-  return field(`${label}, one on each line`, h("textarea", { rows: 4, value: form.text, oninput, required }));
-}
-
 /** @type {Editor} */
-function settings(policy) {
+function settings(policy, { network }) {
   const form = { ...policy, text: policy.routers.join("\n") };
   const routers = () => (form.text.trim() ? lines(form.text).flatMap((it) => ["--router", it]) : ["--no-routers"]);
   return {
@@ -88,8 +82,16 @@ function settings(policy) {
         field("Fail", choice(form, "fail", options("open", "closed"), {})),
       ),
       note("Until a restarted switch has its rules, “open” lets traffic pass, and “closed” cuts its VMs off."),
-      linesField(`Routers (${SELECTORS})`, form, false),
-      note("Routers may use any address, serve DHCP and advertise routes."),
+      h(
+        "details",
+        { open: policy.routers.length > 0 },
+        h("summary", "Routers"),
+        h(
+          "div.stack",
+          note("Routers may use any address, serve DHCP and advertise routes."),
+          pickMany(`Selectors (${SELECTORS})`, form, selectorOffers(network), false),
+        ),
+      ),
     ],
     patch: () => ({ mode: form.mode, default: form.default, fail: form.fail, routers: lines(form.text) }),
     words: () => ["set", "--mode", form.mode, "--default", form.default, "--fail", form.fail, ...routers()],
@@ -97,7 +99,7 @@ function settings(policy) {
 }
 
 /** @type {Editor} */
-function rule({ rules, groups }, entry) {
+function rule({ rules, groups }, { network, entry }) {
   const old = rules.find((it) => it.name === entry);
   const form = { name: "", action: "allow", from: "", to: "", ...old, ports: old?.ports.join(" ") ?? "", before: "" };
   const others = rules.filter((it) => it !== old);
@@ -110,20 +112,24 @@ function rule({ rules, groups }, entry) {
     return { rules: [...others.slice(0, at), { name, action, from, to, ports: ports() }, ...others.slice(at)] };
   };
   const place = () => (form.before ? ["--before", form.before] : []);
+  /** @param {string} label @param {string} name */
+  const end = (label, name) => {
+    const names = options("any", ...Object.keys(groups));
+    return pickOne(label, form, name, [["Groups", names], ...selectorOffers(network)], "IP prefix or selector");
+  };
   return {
     title: old ? `Edit rule ${entry}` : "Add a rule",
     form: () => [
       h(
         "div.fields",
-        !old && field("Name", input(form, "name", NAME)),
-        field("Action", choice(form, "action", options("allow", "deny"), {})),
-        field("Position", choice(form, "before", places, {})),
-        field("From", input(form, "from", { ...REQUIRED, list: "ends" })),
-        field("To", input(form, "to", { ...REQUIRED, list: "ends" })),
+        end("From", "from"),
+        end("To", "to"),
         field("Ports", input(form, "ports", REQUIRED)),
+        field("Action", choice(form, "action", options("allow", "deny"), {})),
+        !old && field("Name", input(form, "name", NAME)),
+        field("Position", choice(form, "before", places, {})),
       ),
-      h("datalist", { id: "ends" }, ["any", ...Object.keys(groups)].map((value) => h("option", { value }))),
-      note(`From and To: any, a group, ${SELECTORS} or an IP prefix. Ports: any, icmp, tcp/22, udp/8000-8099.`),
+      note(`Ports: any, icmp, tcp/22, udp/8000-8099. Selectors: ${SELECTORS}, ip:PREFIX.`),
     ],
     patch,
     words: () => [form.action, form.name, "--from", form.from, "--to", form.to, ...ports(), ...place()],
@@ -133,9 +139,25 @@ function rule({ rules, groups }, entry) {
 /** A MAC address has several spellings. @param {string} name */
 const storedName = (name) => (name.startsWith("mac:") ? name.toLowerCase().replaceAll("-", ":") : name);
 
-/** @param {keyof Lists} section @param {string} verb @param {string} key @param {string} values @returns {Editor} */
-function list(section, verb, key, values) {
-  return (policy, entry) => {
+/** @type {ListFields} */
+function groupFields(form, network, isNew) {
+  return [
+    isNew && field("Name", input(form, "name", NAME)),
+    pickMany(`Selectors (${SELECTORS} or IP prefix)`, form, selectorOffers(network)),
+  ];
+}
+
+/** @type {ListFields} */
+function addressFields(form, network, isNew) {
+  return [
+    isNew && pickOne("VM", form, "name", selectorOffers(network), SELECTORS),
+    pickMany("IP addresses or prefixes", form, []),
+  ];
+}
+
+/** @param {keyof Lists} section @param {string} verb @param {ListFields} fields @returns {Editor} */
+function list(section, verb, fields) {
+  return (policy, { network, entry }) => {
     const form = { name: entry, text: policy[section][entry]?.join("\n") ?? "" };
     const patch = () => {
       if (!entry && Object.hasOwn(policy[section], storedName(form.name))) {
@@ -145,7 +167,7 @@ function list(section, verb, key, values) {
     };
     return {
       title: entry ? `Edit ${verb}: ${entry}` : `Add ${verb}`,
-      form: () => [!entry && field(key, input(form, "name", REQUIRED)), linesField(values, form)],
+      form: () => fields(form, network, !entry),
       patch,
       words: () => [verb, form.name, ...lines(form.text)],
     };

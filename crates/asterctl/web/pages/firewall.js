@@ -1,9 +1,8 @@
 // A network's firewall: its rules with their hits, refused connections, and the VMs that it applies to.
 
-import { networkPath, request } from "../api.js";
 import { changeButton } from "../changes/dialog.js";
 import { h } from "../dom.js";
-import { read } from "../store.js";
+import { readFirewall } from "../store.js";
 import { FIREWALL_STATES } from "../tables.js";
 import { badge, card, facts, heading, hostLink, listed, loaded, networkLink, note, prose, table } from "../widgets.js";
 
@@ -40,8 +39,6 @@ export function firewallPage({ networks }, network) {
       card(null, note("This network has no firewall. An audit records the connections of its VMs, and refuses none.")),
     ];
   }
-  const path = `${networkPath(network)}/firewall`;
-  const load = async () => (await request({ path, body: undefined })).data;
   return [
     heading(
       title,
@@ -49,7 +46,7 @@ export function firewallPage({ networks }, network) {
       changeButton("Settings", "firewall", { network }),
       changeButton("Delete", "firewall-delete", { network }),
     ),
-    loaded(read(path, { intervalMs: 3000, load }), (/** @type {Firewall} */ firewall) => [
+    loaded(readFirewall(network), (/** @type {Firewall} */ firewall) => [
       banners(firewall),
       rulesCard(firewall),
       refusedCard(firewall),

@@ -1,14 +1,14 @@
 // The path between two VMs, and the problems on it.
 
 import { networkPath, request } from "../api.js";
-import { field } from "../changes/form.js";
 import { h } from "../dom.js";
-import { route, setParams } from "../route.js";
+import { route } from "../route.js";
 import { remedyView } from "../runbook.js";
 import { read, readVms } from "../store.js";
-import { portName, vmName } from "../text.js";
+import { portName } from "../text.js";
 import { picture } from "../topology/picture.js";
-import { card, facts, heading, hostLink, loaded, networkLink, note, prose } from "../widgets.js";
+import { card, facts, heading, hostLink, loaded, networkLink, prose } from "../widgets.js";
+import { traceForm } from "./trace-form.js";
 
 /** @typedef {{ name: string, vm?: string, network?: string, host: string, port: string }} End */
 
@@ -27,39 +27,14 @@ import { card, facts, heading, hostLink, loaded, networkLink, note, prose } from
 
 export function tracePage() {
   const { from = "", to = "", service = "" } = route().params;
-  const names = [...new Set(readVms().data?.items.map(endName))];
   const path = `trace?${new URLSearchParams({ from, to, ...(service && { service }) })}`;
   const load = async () => (await request({ path, body: undefined })).data.items;
   const show = (/** @type {Trace[]} */ traces) => traces.map(traceCard);
   return [
     heading("Trace", null),
-    h(
-      "form.card",
-      { onsubmit },
-      note("Enter two VMs by name, MAC or address, or a VM and “gateway”. The trace sends no packet."),
-      h(
-        "div.fields",
-        field("From", endInput("from", from)),
-        field("To", endInput("to", to)),
-        field("Port, for the firewall", h("input", { name: "service", value: service, placeholder: "tcp/22" })),
-      ),
-      h("datalist", { id: "vms" }, names.map((value) => h("option", { value }))),
-      h("div.actions", h("button.primary", "Trace")),
-    ),
+    traceForm({ from, to, service }),
     from && to && loaded(read(path, { intervalMs: 5000, load }), show),
   ];
-}
-
-/** Ports on several hosts may have one name. @param {End} vm */
-const endName = (vm) => (vm.name || vm.vm ? vmName(vm) : portName(vm));
-
-/** @param {string} name @param {string} value */
-const endInput = (name, value) => h("input", { name, value, list: "vms", required: true, autocomplete: "off" });
-
-/** @param {SubmitEvent & { target: HTMLFormElement }} event */
-function onsubmit(event) {
-  event.preventDefault();
-  setParams(Object.fromEntries(new FormData(event.target)));
 }
 
 /** @param {Trace} trace */

@@ -2,7 +2,7 @@
 
 import { networkPath, request } from "../api.js";
 import { h } from "../dom.js";
-import { route } from "../route.js";
+import { href, route } from "../route.js";
 import { remedyView } from "../runbook.js";
 import { read, readVms } from "../store.js";
 import { portName } from "../text.js";
@@ -25,6 +25,9 @@ import { traceForm } from "./trace-form.js";
  * @property {{ severity: string, text: string, remedy?: string }[]} problems
  */
 
+const PASSES = "No problem found.";
+const UNDECIDED = "The path works, but the firewall may refuse all traffic on it.";
+
 export function tracePage() {
   const { from = "", to = "", service = "" } = route().params;
   const path = `trace?${new URLSearchParams({ from, to, ...(service && { service }) })}`;
@@ -40,14 +43,17 @@ export function tracePage() {
 /** @param {Trace} trace */
 function traceCard(trace) {
   const { network, mtu, path, tunnels, problems, firewall } = trace;
+  const color = traceColor(trace);
   // A refusal is among the problems.
   const isRefused = firewall?.mode === "enforce" && firewall.is_allowed === false;
   return card(
     ["Network ", networkLink(network)],
-    problems.length === 0 && path.length > 0 && h("p.banner.ok", "No problem found."),
+    problems.length === 0 && path.length > 0 && h("p.banner", { class: color }, color === "ok" ? PASSES : UNDECIDED),
     problems.map(problemBanner),
-    firewall && !isRefused && h("p.banner.note", "Firewall: ", firewall.text),
-    pathPicture(trace),
+    firewall &&
+      !isRefused &&
+      h("p.banner.note", h("a", { href: href("firewall", network) }, "Firewall"), ": ", firewall.text),
+    h("div.stack.outcome", { class: color }, pathPicture(trace)),
     facts({
       Path: path.length > 0 ? path.map((host, i) => [i > 0 && " → ", hostLink(host)]) : "not connected",
       Tunnels: tunnels.map((it) => h("p", `${it.from} (${it.state_at_from}) – ${it.to} (${it.state_at_to})`)),
@@ -59,10 +65,20 @@ function traceCard(trace) {
   );
 }
 
+/** Green only if traffic is known to pass. @param {Trace} trace */
+function traceColor({ path, problems, firewall }) {
+  const colors = problems.map(problemColor);
+  if (path.length === 0 || colors.includes("critical")) return "critical";
+  return colors.includes("warning") || (firewall?.mode === "enforce" && !firewall.is_allowed) ? "warning" : "ok";
+}
+
 /** @param {Trace["problems"][0]} problem */
-function problemBanner({ severity, text, remedy }) {
-  const color = { broken: "critical", degraded: "warning" }[severity] ?? "note";
-  return h("div.banner", { class: color }, h("p", prose(text)), remedyView(remedy ?? ""));
+const problemColor = ({ severity }) => ({ broken: "critical", note: "note" })[severity] ?? "warning";
+
+/** @param {Trace["problems"][0]} problem */
+function problemBanner(problem) {
+  const { text, remedy } = problem;
+  return h("div.banner", { class: problemColor(problem) }, h("p", prose(text)), remedyView(remedy ?? ""));
 }
 
 /** @param {Trace} trace */

@@ -8,7 +8,8 @@ import { card, prose } from "./widgets.js";
 /** @typedef {{ name: string, xapi?: object }} Pool */
 
 /** @param {Pool} pool */
-export const addHostButton = ({ name, xapi }) => !xapi && changeButton(`Add host to ${name}`, "add-host", { to: name });
+export const addHostButton = ({ name, xapi }) =>
+  !xapi && changeButton(`Add host to ${name}`, "add-host", { target: name });
 
 /** @param {{ pools: Pool[], hosts: object[], networks: object[] }} status */
 export function nextStep({ pools, hosts, networks }) {

@@ -12,6 +12,7 @@ macro_rules! embed {
 const FILES: &[(&str, &str)] = embed![
     "/api.js",
     "/changes/alarms.js",
+    "/changes/allow.js",
     "/changes/dialog.js",
     "/changes/firewall.js",
     "/changes/form.js",

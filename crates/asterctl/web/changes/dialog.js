@@ -3,6 +3,7 @@
 // A change is an object with:
 //   title, verb       the heading, and the label of the button that applies it
 //   form(status)      its fields, if it has any
+//   isFilledIn        whether to begin with the preview, although it has a form
 //   request()         the HTTP request, which is first sent as a dry run
 //   command()         the arguments of the equivalent asterctl command
 //   plan(status)      optional steps in addition to those of the dry run
@@ -38,6 +39,8 @@ const CHANGES = new Map([
   ["unsilence", unsilenceAlarm],
   ...firewallChanges(),
 ]);
+/** The parameters of the URL that belong to a change, and not to the page behind it. */
+const PARAMS = ["change", "network", "host", "entry", "source", "target", "ports"];
 const STAGES = {
   committed: "The controllers have stored the change",
   programmed: "All reachable hosts are configured",
@@ -82,8 +85,12 @@ function open(prepare, params) {
   const dialog = { url: location.hash, step: "loading" };
   attempt(dialog, async () => {
     dialog.change = await prepare(params);
-    if (dialog.change.form) dialog.step = "form";
-    else await dryRun(dialog);
+    const { form, isFilledIn } = dialog.change;
+    try {
+      if (!form || isFilledIn) await dryRun(dialog);
+    } finally {
+      if (form && dialog.step === "loading") dialog.step = "form";
+    }
   });
   return dialog;
 }
@@ -133,7 +140,7 @@ function draw(dialog, status) {
   const { change, step, error } = dialog;
   const onclose = () => {
     const destination = dialog.response && change.destination?.();
-    location.replace(destination || withParams({ change: null, network: null, host: null, to: null, entry: null }));
+    location.replace(destination || withParams(Object.fromEntries(PARAMS.map((name) => [name, null]))));
   };
   const onsubmit = (event) => {
     event.preventDefault();

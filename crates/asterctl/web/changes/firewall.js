@@ -12,7 +12,8 @@ import { selectorOffers } from "./selectors.js";
  * @typedef {{ name: string, action: string, from: string, to: string, ports: string[] }} Rule
  * @typedef {Record<"groups" | "addresses", Record<string, string[]>>} Lists
  * @typedef {Lists & { mode: string, default: string, fail: string, routers: string[], rules: Rule[] }} Policy
- * @typedef {{ title: string, verb?: string, form?: () => unknown, patch: () => unknown, words: () => string[] }} Edit
+ * @typedef {{ title: string, verb?: string, form?: () => unknown, isFilledIn?: boolean }} Dialog
+ * @typedef {Dialog & { patch: () => unknown, words: () => string[] }} Edit
  * @typedef {(policy: Policy, params: Record<string, string>) => Edit} Editor
  * @typedef {(form: { name: string, text: string }, network: string, isNew: boolean) => unknown} ListFields
  */
@@ -20,6 +21,8 @@ import { selectorOffers } from "./selectors.js";
 const NEW = { mode: "audit", default: "deny", fail: "open", routers: [], groups: {}, addresses: {}, rules: [] };
 const SELECTORS = "vm:NAME, tag:TAG, mac:ADDRESS";
 const REQUIRED = { required: true };
+/** Leaves room for a number in a name of 63 characters. */
+const MAX_STEM = 58;
 
 /** The changes by their names in the URL. Its `entry` names a rule, a group or a selector. */
 export const firewallChanges = () =>
@@ -27,6 +30,7 @@ export const firewallChanges = () =>
     firewall: change(settings),
     "firewall-delete": change(() => removal("the firewall with all its rules", null, ["delete"])),
     rule: change(rule),
+    allow: change(allow),
     "rule-remove": change(({ rules }, { entry: name }) =>
       removal(`rule ${name}`, { rules: rules.filter((it) => it.name !== name) }, ["remove", name]),
     ),
@@ -98,10 +102,28 @@ function settings(policy, { network }) {
   };
 }
 
-/** @type {Editor} */
-function rule({ rules, groups }, { network, entry }) {
+/** Adds a rule before `entry`, the one that refuses the connection. @type {Editor} */
+function allow(policy, { network, entry, source = "", target = "", ports = "" }) {
+  const name = ruleName([source, target, ports], policy.rules);
+  const before = policy.rules.some((it) => it.name === entry) ? entry : "";
+  const edit = rule(policy, { network }, { name, from: source, to: target, ports, before });
+  return { ...edit, title: "Allow a connection", isFilledIn: Boolean(source && target && ports) };
+}
+
+/** A free name such as `web-db-tcp-22`. @param {string[]} parts @param {{ name: string }[]} rules */
+function ruleName(parts, rules) {
+  const words = parts.flatMap((part) => part.replace(/^(vm|mac|ip):/, "").match(/[A-Za-z0-9]+/g) ?? []);
+  const stem = words.join("-").slice(0, MAX_STEM);
+  let name = stem;
+  for (let number = 2; rules.some((it) => it.name === name); number++) name = `${stem}-${number}`;
+  return name;
+}
+
+/** @param {Policy} policy @param {Record<string, string>} params @param {object} [proposal] @returns {Edit} */
+function rule({ rules, groups }, { network, entry }, proposal) {
   const old = rules.find((it) => it.name === entry);
-  const form = { name: "", action: "allow", from: "", to: "", ...old, ports: old?.ports.join(" ") ?? "", before: "" };
+  const empty = { name: "", action: "allow", from: "", to: "", before: "" };
+  const form = { ...empty, ...old, ports: old?.ports.join(" ") ?? "", ...proposal };
   const others = rules.filter((it) => it !== old);
   const places = [["", old ? "unchanged" : "last"], ...others.map(({ name }) => [name, `before ${name}`])];
   const ports = () => form.ports.split(/[\s,]+/).filter(Boolean);

@@ -60,16 +60,16 @@ export function addPool() {
   };
 }
 
-/** @param {{ to?: string }} params `to` is the pool */
-export function addHost({ to = "" }) {
+/** @param {{ target?: string }} params */
+export function addHost({ target: pool = "" }) {
   const host = { name: "", management: "", ovsdb: "", transport: "", address: "", mtu: 1500, datapath: "system" };
-  const name = () => `${to}/${host.name || "HOST"}`;
+  const name = () => `${pool}/${host.name || "HOST"}`;
   const ip = () => host.management || "IP";
   const ovsdb = () => host.ovsdb || (ip().includes(":") ? `ssl:[${ip()}]` : `ssl:${ip()}`);
   const prepare = () => commandLine(["host", "prepare", name(), "--address", ip()]);
   const transports = () => ({ [host.transport]: { address: host.address, mtu: host.mtu } });
   return {
-    title: `Add a host to pool ${to}`,
+    title: `Add a host to pool ${pool}`,
     verb: "Add",
     form: () => [
       field("Name", input(host, "name", NAME)),
@@ -98,6 +98,6 @@ export function addHost({ to = "" }) {
     ],
     plan: () => h("p", `Host ${name()} is added, and joins the networks of its pool.`),
     effect: "No VM is affected.",
-    destination: () => href("pools", to),
+    destination: () => href("pools", pool),
   };
 }

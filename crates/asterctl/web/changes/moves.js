@@ -36,11 +36,11 @@ export function undrainHost({ host = "" }) {
   };
 }
 
-/** `to` is a host for a star-center, or a pool for the pool-center. Without it, a form asks. */
-export async function moveCenter({ network = "", to = "" }) {
+/** `target` is a host for a star-center, or a pool for the pool-center. Without it, a form asks. */
+export async function moveCenter({ network = "", target = "" }) {
   const path = `${networkPath(network)}/topology`;
   const { data: topology } = await request({ path });
-  const values = { to };
+  const values = { to: target };
   const isPool = () => !values.to.includes("/");
   const verb = () => (isPool() ? "move-pool-center" : "move-center");
   const plan = () => {
@@ -53,7 +53,7 @@ export async function moveCenter({ network = "", to = "" }) {
   return {
     title: `Move a center of ${network}`,
     verb: "Move",
-    form: !to && (() => field("New center", choice(values, "to", candidates(topology), { required: true }))),
+    form: !target && (() => field("New center", choice(values, "to", candidates(topology), { required: true }))),
     request: () => ({ method: "POST", path: `${networkPath(network)}/${verb()}`, body: values }),
     command: () => ["network", verb(), network, "--to", values.to],
     plan,

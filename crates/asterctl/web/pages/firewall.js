@@ -1,6 +1,8 @@
 // A network's firewall: its rules with their hits, refused connections, and the VMs that it applies to.
 
+import { allowButton, recordedEnds } from "../changes/allow.js";
 import { changeButton } from "../changes/dialog.js";
+import { selectableVms } from "../changes/selectors.js";
 import { h } from "../dom.js";
 import { readFirewall } from "../store.js";
 import { FIREWALL_STATES } from "../tables.js";
@@ -56,8 +58,11 @@ export function firewallPage({ networks }, network) {
   ];
 }
 
-/** @type {<Row>(noun: string, rows: Row[], columns: Record<string, (row: Row) => unknown>) => unknown} */
-const rowsOf = (noun, rows, columns) => table(noun, rows, columns, () => undefined);
+/**
+ * @type {<Row>(noun: string, rows: Row[], columns: Record<string, (row: Row) => unknown>,
+ *   key?: (row: Row) => string | undefined) => unknown}
+ */
+const rowsOf = (noun, rows, columns, key = () => undefined) => table(noun, rows, columns, key);
 
 /** @param {string[]} texts */
 const words = (texts) => listed(texts, (/** @type {string} */ text) => h("bdi", text), 12);
@@ -104,19 +109,27 @@ function rulesCard({ network, rules, default: action, default_hits: hits }) {
 }
 
 /** @param {Firewall} firewall */
-function refusedCard({ mode, refused }) {
+function refusedCard({ network, mode, refused }) {
+  const vms = selectableVms(network);
   /** @param {string} name @param {string} address */
   const end = (name, address) => [h("bdi", name), address && address !== name && h("span.muted", ` ${address}`)];
   return card(
     mode === "audit" ? "Connections that would be refused" : "Refused connections",
-    rowsOf("connections", refused, {
-      From: (it) => end(it.from, it.from_address),
-      To: (it) => end(it.to, it.to_address),
-      Port: (it) => it.service,
-      Packets: (it) => it.packets,
-      Host: (it) => hostLink(it.host),
-      Now: (it) => badge([it.is_allowed_now ? "ok" : "warning", it.text]),
-    }),
+    rowsOf(
+      "connections",
+      refused,
+      {
+        From: (it) => end(it.from, it.from_address),
+        To: (it) => end(it.to, it.to_address),
+        Port: (it) => it.service,
+        Packets: (it) => it.packets,
+        Host: (it) => hostLink(it.host),
+        Now: (it) => badge([it.is_allowed_now ? "ok" : "warning", it.text]),
+        "": (it) => !it.is_allowed_now && h("div.actions", allowButton(network, it, recordedEnds(vms, it))),
+      },
+      // A focused button must stay with its connection when new rows arrive.
+      (it) => JSON.stringify([it.from, it.from_address, it.to, it.to_address, it.service, it.host]),
+    ),
   );
 }
 

@@ -1,6 +1,8 @@
 // The path between two VMs, and the problems on it.
 
 import { networkPath, request } from "../api.js";
+import { allowButton } from "../changes/allow.js";
+import { selectableVms } from "../changes/selectors.js";
 import { h } from "../dom.js";
 import { href, route } from "../route.js";
 import { remedyView } from "../runbook.js";
@@ -10,7 +12,7 @@ import { picture } from "../topology/picture.js";
 import { card, facts, heading, hostLink, loaded, networkLink, prose } from "../widgets.js";
 import { traceForm } from "./trace-form.js";
 
-/** @typedef {{ name: string, vm?: string, network?: string, host: string, port: string }} End */
+/** @typedef {{ name: string, vm?: string, network?: string, host: string, port: string, mac: string }} End */
 
 /**
  * @typedef {object} Trace
@@ -50,6 +52,7 @@ function traceCard(trace) {
     ["Network ", networkLink(network)],
     problems.length === 0 && path.length > 0 && h("p.banner", { class: color }, color === "ok" ? PASSES : UNDECIDED),
     problems.map(problemBanner),
+    isRefused && h("div.actions", allowButton(network, firewall, tracedEnds(trace))),
     firewall &&
       !isRefused &&
       h("p.banner.note", h("a", { href: href("firewall", network) }, "Firewall"), ": ", firewall.text),
@@ -63,6 +66,12 @@ function traceCard(trace) {
       MTU: mtu,
     }),
   );
+}
+
+/** The selectors for both ends. The gateway has none. @param {Trace} trace */
+function tracedEnds({ network, from, to }) {
+  const vms = selectableVms(network);
+  return [from, to].map((end) => vms.find((it) => it.mac === end.mac.toLowerCase())?.selector);
 }
 
 /** Green only if traffic is known to pass. @param {Trace} trace */

@@ -72,7 +72,7 @@ function hostDetails(topology, member, allVms) {
     },
     actions: [
       drainButton(host, standing),
-      isCandidate && hasCenters(topology) && changeButton("Make star-center", "move", { network, to: host }),
+      isCandidate && hasCenters(topology) && changeButton("Make star-center", "move", { network, target: host }),
     ],
   };
 }
@@ -88,7 +88,7 @@ function poolDetails(topology, { pool, transport, center, standby }) {
       Standby: hostLink(standby),
       Transport: transport,
     },
-    actions: isCandidate && changeButton("Make pool-center", "move", { network, to: pool }),
+    actions: isCandidate && changeButton("Make pool-center", "move", { network, target: pool }),
   };
 }
 

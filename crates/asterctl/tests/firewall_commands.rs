@@ -147,6 +147,7 @@ test!(previews_warn_and_traces_name_the_rule, |setup| {
     traced("bare db1", "it has no attached-mac");
     assert!(setup.exits(9, "trace db1 web1 tcp/5432 -o json").contains("firewall_refuses"));
     assert!(setup.ok("network show blue").contains("enforce, 1 rule, default deny, fail open"));
+    assert!(setup.ok("network list").contains("enforce"));
 
     for words in ["remove blue sql", "deny blue all --before sql", "set blue --mode audit", "delete blue"] {
         let (code, shown) = on_a_terminal(&setup, &format!("firewall {words}"), "\n");

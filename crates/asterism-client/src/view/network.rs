@@ -84,11 +84,6 @@ impl NetworkView {
         }
     }
 
-    fn vni_cell(&self) -> String {
-        let vlan = self.sharing.as_ref().map(|it| format!(" (VLAN {})", it.vlan)).unwrap_or_default();
-        self.vni.map(|vni| format!("{vni}{vlan}")).unwrap_or_default()
-    }
-
     fn vni_text(&self) -> String {
         match (self.vni, self.requested_vni) {
             (Some(vni), Some(requested)) if vni == requested => format!("{vni} (requested)"),
@@ -168,6 +163,7 @@ impl Row for NetworkView {
         "VMS",
         "SHAPE",
         "ISOLATED",
+        "FIREWALL",
     ];
 
     fn cells(&self) -> Vec<String> {
@@ -175,7 +171,7 @@ impl Row for NetworkView {
         vec![
             self.name.clone(),
             self.encapsulation.clone(),
-            self.vni_cell(),
+            self.vni.map(|vni| vni.to_string()).unwrap_or_default(),
             self.mtu.to_string(),
             names(&pools),
             self.root.clone().unwrap_or_default(),
@@ -185,6 +181,7 @@ impl Row for NetworkView {
             self.vm_count.map(|count| count.to_string()).unwrap_or_default(),
             self.shape_cell(),
             self.isolation_cell(),
+            self.firewall.as_ref().map(|firewall| firewall.mode.clone()).unwrap_or_default(),
         ]
     }
 }

@@ -71,8 +71,8 @@ fn networks() {
         Format::Table,
         &[network()],
         expect![[r#"
-            NETWORK  ENCAPSULATION  VNI  MTU   POOLS   ROOT  PROGRAMMED  LINKS UP  BRIDGE  VMS  SHAPE  ISOLATED
-            blue     vxlan          100  1400  p1, p2  p1/a  5/6         4/5       ast1    -    stars  yes
+            NETWORK  ENCAPSULATION  VNI  MTU   POOLS   ROOT  PROGRAMMED  LINKS UP  BRIDGE  VMS  SHAPE  ISOLATED  FIREWALL
+            blue     vxlan          100  1400  p1, p2  p1/a  5/6         4/5       ast1    -    stars  yes       -
         "#]],
     );
     check_item(

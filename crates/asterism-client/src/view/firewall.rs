@@ -20,6 +20,11 @@ impl FirewallVerdictView {
     pub fn refuses(&self) -> bool {
         self.mode == "enforce" && self.is_allowed == Some(false)
     }
+
+    /// Whether rules are enforced, and the question does not tell what they do.
+    pub fn is_undecided(&self) -> bool {
+        self.mode == "enforce" && self.is_allowed.is_none()
+    }
 }
 
 impl FirewallView {

@@ -97,7 +97,10 @@ impl View for TraceView {
             Vec::from_iter(["TUNNEL", "BFD"].into_iter().chain(is_any_measured.then_some("TEST PACKETS")));
         let tunnels = if tunnels.is_empty() { String::new() } else { table(&columns, &tunnels) };
         let path = or_none(&self.path.join(" - "));
-        let verdict = if self.problems.is_empty() {
+        let is_undecided = self.firewall.as_ref().is_some_and(FirewallVerdictView::is_undecided);
+        let verdict = if self.problems.is_empty() && is_undecided {
+            "the path works, but the firewall may refuse all traffic on it\n".to_owned()
+        } else if self.problems.is_empty() {
             format!(
                 "no problem on this path. If the VMs do not reach each other, check their addresses, \
                  firewalls and MTU (at most {}; {} with a VLAN tag)\n",

@@ -47,7 +47,7 @@ export function pickMany(label, form, offers, required = true) {
       if (!picked.delete(value)) picked.add(value);
       form.text = [...picked].map((line) => `${line}\n`).join("");
     });
-    const box = h("input", { type: "checkbox", checked: picked.has(value), onchange });
+    const box = h("input", { type: "checkbox", value, checked: picked.has(value), onchange });
     return h("label", { key: value }, box, " ", h("bdi", text));
   };
   const oninput = editing((/** @type {HTMLTextAreaElement} */ { value }) => (form.text = value));

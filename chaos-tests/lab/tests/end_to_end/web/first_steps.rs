@@ -16,7 +16,9 @@ fn external_an_operator_traces_restores_and_adds_a_pool_and_a_host() {
         let (_server, browser) = sign_in(&lab, "alice", AccessRole::Operator)?;
         activate(&browser, ".card a", "Create network")?;
         browser.click("dialog label", "p1")?;
+        assert_eq!(browser.text("dialog .field > span:not(details *)")?, "Name\nWay out (gateway)");
         submit(&browser, "name", "blue")?;
+        browser.expect("dialog pre", "network create blue --pool p1:storage --tunnels shared")?;
         activate(&browser, "dialog button", "Create")?;
         activate(&browser, "dialog a", "Open blue")?;
         browser.expect("main pre", "-o ovs-vsctl | ssh")?;
@@ -30,6 +32,8 @@ fn external_an_operator_traces_restores_and_adds_a_pool_and_a_host() {
         apply(&browser, "Rename")?;
         browser.expect("h1", "red")?;
         go(&browser, "#/networks")?;
+        browser.expect("[aria-label=networks] td a", "blue-p1h2")?;
+        assert!(!browser.text("[aria-label=networks]")?.contains("VLAN"), "the tag is no VLAN of the site");
         lab.asterctl_ok(&["network", "delete", "red", "--yes"])?;
         activate(&browser, "a.button", "Restore")?;
         submit(&browser, "name", "red")?;
@@ -73,13 +77,11 @@ fn submit(browser: &Browser, field: &str, value: &str) -> Result<()> {
 
 fn trace(browser: &Browser) -> Result<()> {
     activate(browser, "main a", "Trace two VMs")?;
-    browser.expect("form:has(option + option)", "")?;
-    let names =
-        browser.run("return [...document.querySelectorAll('#vms option')].map(it => it.value)", &[])?;
-    browser.press("[name=from]", "", names[0].as_str().expect("a name"))?;
-    submit(browser, "to", names[1].as_str().expect("a name"))?;
+    browser.click("[name=from] option", "blue-p1h1")?;
+    browser.click("[name=to] option", "blue-p1h2")?;
+    activate(browser, "main button", "Trace")?;
     browser.expect(".banner.ok", "No problem found")?;
-    browser.expect(".topology .link.traced", "p1/h2")?;
+    browser.expect(".outcome.ok .topology .link.traced", "p1/h2")?;
     browser.expect(".topology .vms", "blue-p1h2")?;
     inspect(browser, "trace")
 }

@@ -3,7 +3,7 @@
 use asterism_lab::{Browser, Cidr, HostName, Lab, Result};
 use asterism_model::AccessRole;
 
-use super::{ESCAPE, SELECT_ALL, activate, browser_is_installed, go, inspect, sign_in};
+use super::{BACKSPACE, ESCAPE, SELECT_ALL, activate, browser_is_installed, go, inspect, sign_in};
 use crate::end_to_end::stage::{self, PATIENCE, end_to_end};
 
 #[test]
@@ -63,7 +63,7 @@ fn external_an_operator_adds_a_gateway() {
         for words in ["network list", "status"] {
             assert!(lab.ctl(words)?.contains("no: gateway"), "{words}");
         }
-        browser.expect("td", "no: VLAN 120")
+        browser.expect("td", "VLAN 120 in p1")
     });
 }
 
@@ -72,14 +72,18 @@ fn create(lab: &Lab, browser: &Browser) -> Result<()> {
     browser.press("[name=name]", "", "blue")?;
     browser.click("dialog label", "p1")?;
     browser.click("dialog label", "p2")?;
+    unfold_options(browser)?;
+    browser.press("[name=requested_vni]", "", "7")?;
+    browser.expect("dialog .banner", "own tunnels, since it has a fixed VNI")?;
+    browser.press("[name=requested_vni]", "", BACKSPACE)?;
+    browser.click("[name=tunnels]:enabled option", "Own")?;
     browser.press("[name=mtu]", "", "9999")?;
     browser.click("button", "Preview")?;
     browser.expect("dialog [role=alert]", "9999")?;
     inspect(browser, "create-refused")?;
 
     set_mtu(browser, 1400)?;
-    let command =
-        "asterctl network create blue --pool p1:storage --pool p2:storage --mtu 1400 --wait verified";
+    let command = "create blue --pool p1:storage --pool p2:storage --mtu 1400 --tunnels own --wait verified";
     browser.expect("dialog pre", command)?;
     inspect(browser, "create-preview")?;
     assert!(lab.network("blue").is_err(), "a preview changes nothing");
@@ -90,6 +94,7 @@ fn create(lab: &Lab, browser: &Browser) -> Result<()> {
 /// Running the shown command makes the open form outdated.
 fn edit(lab: &Lab, browser: &Browser) -> Result<()> {
     activate(browser, "a.button", "Edit")?;
+    unfold_options(browser)?;
     set_mtu(browser, 1410)?;
     browser.expect("dialog pre", "network update")?;
     lab.asterctl_ok(&browser.text("dialog pre")?.split(' ').skip(1).collect::<Vec<_>>())?;
@@ -98,6 +103,8 @@ fn edit(lab: &Lab, browser: &Browser) -> Result<()> {
     close(browser)?;
 
     activate(browser, "a.button", "Edit")?;
+    browser.press("[name=description]", "", "<b>shop</b>")?;
+    unfold_options(browser)?;
     set_mtu(browser, 1420)?;
     browser.expect("dialog dd", "1410 → 1420")?;
     inspect(browser, "edit-preview")?;
@@ -147,6 +154,7 @@ fn kill_center(lab: &mut Lab, browser: &Browser) -> Result<()> {
     browser.expect(".alarms li", &format!("Fix: check that {center} is up"))?;
     browser.expect(".alarms li a", &format!("blue-{}", center.flat()))?;
     browser.expect(".tiles a", "unknown on 1 host")?;
+    browser.expect("[aria-label=networks] td", "<b>shop</b>")?;
     inspect(browser, "alarms")?;
     silence(lab, browser)?;
     activate(browser, ".tiles a", "Controllers")?;
@@ -190,6 +198,7 @@ fn drain(lab: &Lab, browser: &Browser) -> Result<()> {
 
 fn convert(browser: &Browser) -> Result<()> {
     go(browser, "/networks/blue?change=edit&network=blue")?;
+    unfold_options(browser)?;
     browser.click("dialog option", "Mesh")?;
     activate(browser, "dialog button", "Preview")?;
     browser.expect("dialog pre", "--shape mesh")?;
@@ -210,6 +219,10 @@ fn delete(lab: &Lab, browser: &Browser) -> Result<()> {
     Ok(())
 }
 
+fn unfold_options(browser: &Browser) -> Result<()> {
+    activate(browser, "dialog details:not([open]) > summary", "More options")
+}
+
 fn set_mtu(browser: &Browser, mtu: u16) -> Result<()> {
     browser.press("[name=mtu]", "", &format!("{SELECT_ALL}{mtu}"))?;
     activate(browser, "dialog button", "Preview")
@@ -221,7 +234,7 @@ pub(super) fn apply(browser: &Browser, verb: &str) -> Result<()> {
     close(browser)
 }
 
-fn close(browser: &Browser) -> Result<()> {
+pub(super) fn close(browser: &Browser) -> Result<()> {
     browser.press("dialog button", "", ESCAPE)?;
     browser.expect("body:not(:has(dialog))", "")
 }

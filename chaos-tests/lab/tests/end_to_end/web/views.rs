@@ -13,7 +13,7 @@ const VM: &str = "blue-p1h1";
 /// The name of the screenshot, the URL, and a text on the page.
 const VIEWS: [(&str, &str, &str); 11] = [
     ("overview", "/", "Recent events"),
-    ("networks", "/networks?change=create", "vxlan"),
+    ("networks", "/networks?change=create", MARKUP),
     ("network", "/networks/blue?select=host:p1/h1", MARKUP),
     ("hosts", "/hosts", "10.20.1.2"),
     ("host", "/hosts/p1/h1", MARKUP),

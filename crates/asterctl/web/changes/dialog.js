@@ -104,6 +104,7 @@ async function attempt(dialog, action) {
   });
   dialog.isBusy = false;
   redraw();
+  document.querySelector("dialog [role=alert]")?.scrollIntoView();
 }
 
 /** Keeps a copy of the request, so that exactly the previewed change is applied. */

@@ -65,6 +65,7 @@ export function networkForm(config, status, isNew, obstacle) {
     ),
     gatewayFields(config),
     config.gateway && note("The network joins this VLAN, and is then no longer isolated."),
+    obstacle && h("p.banner.note", `This network gets its own tunnels, since ${obstacle}.`),
     h(
       "details",
       h("summary", "More options"),
@@ -76,7 +77,6 @@ export function networkForm(config, status, isNew, obstacle) {
         h("details", h("summary", "What do the options mean?"), facts(HELP)),
       ),
     ),
-    obstacle && h("p.banner.note", `This network gets its own tunnels, since ${obstacle}.`),
   ];
 }
 

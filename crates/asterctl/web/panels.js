@@ -148,7 +148,7 @@ export const readForecast = (part) => read(`whatif?kill=${encodeURIComponent(par
 /** The effect of losing a part. The network named `first` is listed first. */
 export function whatIf(part, first) {
   return loaded(readForecast(part), ({ networks, untouched, controllers }) => {
-    const weight = (it) => (it.network === first ? 3 : it.cut ? 2 : Math.sign(it.interruptions.length));
+    const weight = (it) => (it.network === first ? Infinity : forecastHarm(it));
     const items = networks.toSorted((a, b) => weight(b) - weight(a)).map(networkForecast);
     return [
       controllers?.voters_left < controllers?.voters && quorumForecast(controllers),
@@ -166,8 +166,19 @@ export function whatIf(part, first) {
   });
 }
 
-function networkForecast({ network, killed, successions, interruptions, cut, pairs, gateway }) {
-  const lost = readVms().data?.items.filter((vm) => vm.network === network && killed.includes(vm.host)) ?? [];
+/** @param {{ network: string, killed: string[] }} forecast */
+const lostVms = ({ network, killed }) =>
+  readVms().data?.items.filter((vm) => vm.network === network && killed.includes(vm.host)) ?? [];
+
+/** Lasting losses rank above interruptions. @param {object} forecast */
+function forecastHarm(forecast) {
+  if (forecast.cut || forecast.gateway?.hosts_cut) return 3;
+  return lostVms(forecast).length > 0 ? 2 : Math.sign(forecast.interruptions.length);
+}
+
+function networkForecast(forecast) {
+  const { network, killed, successions, interruptions, cut, pairs, gateway } = forecast;
+  const lost = lostVms(forecast);
   return h(
     "li",
     { key: network },

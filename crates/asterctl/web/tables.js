@@ -132,14 +132,21 @@ export function hostTable(hosts, query) {
     Host: (it) => hostLink(it.name),
     State: (it) => badge(hostState(it)),
     VMs: (it) => vmCell(vms.get(it.name), it.status?.session === "connected"),
-    Roles: (it) => h("div.wrapped", listed(it.offices, role, 2)),
+    Roles: (it) => h("div.wrapped", roles(it.offices, 1)),
     "Tunnels up": ({ status }) => status?.session === "connected" && `${status.tunnels_up} of ${status.tunnels}`,
     Addresses: (it) => listed(addresses(it), String, 3),
     "Open vSwitch": (it) => it.status?.ovs_version,
   });
 }
 
-export const role = (it) => [it.is_coming && "next ", term(it.rank), " in ", networkLink(it.network)];
+/**
+ * A line for each role of a host, with its first networks.
+ * @param {{ rank: string, network: string, is_coming: boolean }[]} offices @param {number} limit
+ */
+export function roles(offices, limit) {
+  const byRole = Map.groupBy(offices, (it) => `${it.is_coming ? "next " : ""}${term(it.rank)}`);
+  return [...byRole].map(([role, all]) => h("div", `${role} in `, listed(all, (it) => networkLink(it.network), limit)));
+}
 
 export function poolTable({ pools, hosts }, query) {
   const state = (pool) => poolState(pool, hosts);

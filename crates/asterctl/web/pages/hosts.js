@@ -6,9 +6,9 @@ import { h } from "../dom.js";
 import { nextStep } from "../guide.js";
 import { alarmsAbout, explanation, vmCard, whatIf } from "../panels.js";
 import { route } from "../route.js";
-import { hostState, hostTable, role } from "../tables.js";
+import { hostState, hostTable, roles } from "../tables.js";
 import { poolOf } from "../text.js";
-import { card, facts, heading, listed, poolLink, prose, textFilter, time } from "../widgets.js";
+import { card, facts, heading, poolLink, prose, textFilter, time } from "../widgets.js";
 
 export function hostsPage(status) {
   return [
@@ -48,7 +48,7 @@ function detailsCard(host, error, waitingFor) {
     "Details",
     facts({
       Pool: poolLink(poolOf(name)),
-      Roles: offices.length > 0 ? listed(offices, role, 20) : "none",
+      Roles: offices.length > 0 ? roles(offices, 20) : "none",
       Transports: Object.entries(transports).map(transport),
       OVSDB: ovsdb,
       Session: status && [`${status.session} since `, time(status.since)],

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs benchmarks and writes their tables into docs/BENCHMARKS*.md: .ci/bench.sh [SECTION...]
+# Runs benchmarks and writes their tables into docs/reference/BENCHMARKS*.md: .ci/bench.sh [SECTION...]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -184,7 +184,7 @@ run_scenarios() {
 # Replaces the lines between the section's marker and the next end marker.
 record() {
     local page
-    page=$(grep -lx "<!-- bench $1 -->" docs/BENCHMARKS*.md)
+    page=$(grep -lx "<!-- bench $1 -->" docs/reference/BENCHMARKS*.md)
     {
         sed "/^<!-- bench $1 -->$/q" "$page"
         echo '```text'

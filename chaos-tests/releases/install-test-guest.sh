@@ -103,7 +103,7 @@ load_units() {
     systemctl daemon-reload
 }
 
-# roll TITLE new|old APT_OPTION... follows "Upgrade" in docs/RELEASES.md.
+# roll TITLE new|old APT_OPTION... follows "Upgrade" in docs/start/RELEASES.md.
 roll() {
     local pid unit
     echo "$1"

@@ -6,7 +6,7 @@
 #   rule_files: [alerts.yml]
 #
 # Give each further cluster its own job, whose name starts with `asterism`.
-# Each `action` names a section of docs/OPERATIONS.md, a command, or the remedy.
+# Each `action` names a section of docs/troubleshooting/OPERATIONS.md, a command, or the remedy.
 groups:
   - name: asterism-cluster
     rules:

@@ -9,7 +9,7 @@ stage=$(mktemp -d)
 trap 'rm -r "$stage"' EXIT
 cp -r "$top/cluster-config/xo-server-asterism" "$stage/package"
 cp "$top/LICENSE" "$stage/package/"
-cp "$top/docs/XEN-ORCHESTRA.md" "$stage/package/README.md"
+cp "$top/docs/tasks/XEN-ORCHESTRA.md" "$stage/package/README.md"
 mkdir -p "$out"
 archive=$(npm pack --loglevel error --offline --no-update-notifier --cache "$stage/cache" --pack-destination "$out" \
     "$stage/package")

@@ -68,7 +68,7 @@ asterctl_files() {
 }
 
 asterismd_files() {
-    local root=$1 doc
+    local root=$1 doc page
     doc=$root/usr/share/doc/asterismd
     mkdir -p "$root/usr/share/man/man8"
     "$binaries/asterismd" --manual | gzip -9n >"$root/usr/share/man/man8/asterismd.8.gz"
@@ -79,7 +79,13 @@ asterismd_files() {
     install -m 0644 cluster-config/*.toml cluster-config/firewall.nft "$doc/examples/"
     install -m 0644 cluster-config/monitoring/* "$doc/examples/monitoring/"
     install -m 0644 cluster-config/host/* "$doc/examples/host/"
-    install -m 0644 cluster-config/README.md docs/*.{md,json,png,svg} "$doc/"
+    install -m 0644 docs/*.{json,svg} docs/*/*.png "$doc/"
+    # Messages name a page without its folder. So all pages go into one directory, and their links lose the folders.
+    for page in cluster-config/README.md docs/{ARCHITECTURE,CONTRIBUTING}.md \
+        docs/{start,tasks,troubleshooting,reference}/*.md; do
+        sed -E -e 's,\]\((\.\./)?(docs/)?(start|tasks|troubleshooting|reference)/,](,g' \
+            -e 's,\]\(\.\./(ARCHITECTURE|CONTRIBUTING|openapi),](\1,g' "$page" >"$doc/${page##*/}"
+    done
 }
 
 # fail MESSAGE [EXIT_CODE]

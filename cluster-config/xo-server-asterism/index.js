@@ -1,4 +1,4 @@
-// What xo-server loads. The manual is docs/XEN-ORCHESTRA.md.
+// What xo-server loads. The manual is docs/tasks/XEN-ORCHESTRA.md.
 "use strict";
 
 const { Plugin } = require("./lib/plugin.js");

@@ -107,7 +107,7 @@ main() {
     [ $failures = 0 ]
 }
 
-# change_address HOST VNI: moves a host from 10.0.0.N to 10.0.0.1N as docs/HOSTS.md says.
+# change_address HOST VNI: moves a host from 10.0.0.N to 10.0.0.1N as docs/tasks/HOSTS.md says.
 change_address() {
     local number old new peer=a gap
     number=$(cat "/tmp/hosts/$1/number")

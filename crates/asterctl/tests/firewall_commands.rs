@@ -47,7 +47,7 @@ test!(commands_set_and_remove_all_that_the_manuals_file_has, |setup| {
     ] {
         change(&setup, words);
     }
-    let (_, example) = include_str!("../../../docs/FIREWALL.md").split_once("```yaml").unwrap();
+    let (_, example) = include_str!("../../../docs/tasks/FIREWALL.md").split_once("```yaml").unwrap();
     fs::write(setup.path("blue.yaml"), example.split_once("```").unwrap().0).unwrap();
     assert!(setup.ok("apply -f $DIR/blue.yaml --dry-run").contains("no changes"));
     until_members_are_known(&mut setup).await;

@@ -11,10 +11,11 @@ const LAST_LEVEL_OF_FIRST_VERSION: u32 = 4;
 /// Otherwise `apt` sees no upgrade.
 #[test]
 fn each_feature_level_comes_with_a_higher_version() {
-    let notes = read("docs/RELEASES.md");
+    let notes = read("docs/start/RELEASES.md");
     let first_version = |level: u32| {
         let row = notes.lines().find_map(|line| line.strip_prefix(&format!("| {level} | ")));
-        let row = row.unwrap_or_else(|| panic!("docs/RELEASES.md lacks a row for feature level {level}"));
+        let row =
+            row.unwrap_or_else(|| panic!("docs/start/RELEASES.md lacks a row for feature level {level}"));
         numbers(row.split(' ').next().unwrap())
     };
     for level in LAST_LEVEL_OF_FIRST_VERSION + 1..=FeatureLevel::HIGHEST.number() {
@@ -31,7 +32,7 @@ fn packages_plugin_and_release_notes_have_the_version_of_the_programs() {
     for (file, before, after) in [
         ("cluster-config/packaging/changelog", "asterism (", '-'),
         ("cluster-config/xo-server-asterism/package.json", "\"version\": \"", '"'),
-        ("docs/RELEASES.md", "## Version ", '\n'),
+        ("docs/start/RELEASES.md", "## Version ", '\n'),
     ] {
         let text = read(file);
         let newest = text.split_once(before).and_then(|(_, rest)| rest.split(after).next());

@@ -153,7 +153,7 @@ fn every_link_in_a_document_leads_somewhere() {
 /// `OPERATIONS: HEADING` in messages and alerts names a heading of the runbook.
 #[test]
 fn every_chapter_that_a_message_names_exists() {
-    let runbook = fs::read_to_string(root().join("docs/OPERATIONS.md")).unwrap();
+    let runbook = fs::read_to_string(root().join("docs/troubleshooting/OPERATIONS.md")).unwrap();
     let known: Vec<&str> = headings(&runbook).collect();
     let names = |file: &TextFile| file.path.ends_with(".yml") || file.path.contains("/src/");
     check(files().into_iter().filter(names).collect(), |file| {

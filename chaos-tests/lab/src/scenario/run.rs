@@ -116,7 +116,7 @@ impl Run<'_> {
         let vms = self.testbed.lab.vms().count();
         self.testbed.take(verb)?;
         // Monitors start again only for new VMs. Their closed sockets cause ICMP errors with another DSCP,
-        // after which a userspace switch before 3.1.3 can keep a wrong cached flow (docs/HOSTS.md).
+        // after which a userspace switch before 3.1.3 can keep a wrong cached flow (docs/tasks/HOSTS.md).
         if self.testbed.lab.vms().count() != vms {
             self.monitors = None;
         } else if let (Verb::Vms { .. }, Some(monitors)) = (verb, &mut self.monitors) {

@@ -11,7 +11,7 @@ use super::stage::{self, CALM, PATIENCE, end_to_end, wait_for_output};
 /// comes within 2 s, and the problem must last for 4 s.
 const NOTICE: Duration = Duration::from_secs(10);
 
-/// The steps are those of docs/MAINTENANCE.md. Pool p1 has XCP-ng and two hosts, and p2 has three plain
+/// The steps are those of docs/tasks/MAINTENANCE.md. Pool p1 has XCP-ng and two hosts, and p2 has three plain
 /// hosts.
 #[test]
 fn a_patch_day_posts_only_the_redundancy_that_is_missing() {

@@ -1,4 +1,5 @@
-//! Runs the files of docs/ROUTER.md: DHCP, DNS and NAT from two router VMs with VRRP, also behind a firewall.
+//! Runs the files of docs/tasks/ROUTER.md: DHCP, DNS and NAT from two router VMs with VRRP, also behind a
+//! firewall.
 
 use std::{fs, os::unix::fs::PermissionsExt, process::Command};
 
@@ -6,7 +7,7 @@ use asterism_lab::{Cidr, Daemon, HostName, Lab, Netns, Result, Tool, VmSpec, wai
 
 use super::stage::{self, PATIENCE, end_to_end};
 
-const GUIDE: &str = include_str!("../../../../docs/ROUTER.md");
+const GUIDE: &str = include_str!("../../../../docs/tasks/ROUTER.md");
 /// The server in the namespace `outside`. It has no route to the private network, so answers prove NAT.
 const SERVER: &str = "203.0.113.53";
 /// Applies a lease of udhcpc.

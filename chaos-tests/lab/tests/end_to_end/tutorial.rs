@@ -9,7 +9,7 @@ use asterism_lab::{sandbox, wait};
 
 use super::stage::{PATIENCE, programs_are_built};
 
-const TUTORIAL: &str = include_str!("../../../../docs/TUTORIAL.md");
+const TUTORIAL: &str = include_str!("../../../../docs/start/TUTORIAL.md");
 
 struct Running(Child);
 

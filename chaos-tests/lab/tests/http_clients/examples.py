@@ -1,4 +1,4 @@
-"""Runs the examples of docs/HTTP-API.md."""
+"""Runs the examples of docs/reference/HTTP-API.md."""
 
 import re
 from pathlib import Path
@@ -7,7 +7,7 @@ from support import DOCS, ENV, Case, expect, run
 
 
 def examples(language):
-    return "".join(re.findall(f"```{language}\n(.*?)```", (DOCS / "HTTP-API.md").read_text(), re.DOTALL))
+    return "".join(re.findall(f"```{language}\n(.*?)```", (DOCS / "reference/HTTP-API.md").read_text(), re.DOTALL))
 
 
 def operations(api, subject):

@@ -241,7 +241,7 @@ fn input_with_a_gap_is_not_complete() {
 
 #[test]
 fn the_example_in_the_manual_is_valid() {
-    let (_, rest) = include_str!("../../../../docs/FILES.md").split_once("```yaml\n").unwrap();
+    let (_, rest) = include_str!("../../../../docs/reference/FILES.md").split_once("```yaml\n").unwrap();
     let dir = directory(&[("a.yaml", rest.split_once("```").unwrap().0.as_bytes())]);
     assert_eq!(Files::read(&[dir.path().into()]).unwrap().configuration.resources().count(), 7);
 }

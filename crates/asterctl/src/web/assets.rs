@@ -55,7 +55,7 @@ const FILES: &[(&str, &str)] = embed![
 ];
 
 /// The page shows the sections that remedies name.
-const RUNBOOK: (&str, &str) = ("/runbook.md", include_str!("../../../../docs/OPERATIONS.md"));
+const RUNBOOK: (&str, &str) = ("/runbook.md", include_str!("../../../../docs/troubleshooting/OPERATIONS.md"));
 
 pub fn respond(path: &str) -> Response {
     let path = if path == "/" { "/index.html" } else { path };

@@ -1,4 +1,4 @@
-//! The tables, priorities and registers. `docs/FIREWALL-TABLES.md` follows a packet through them.
+//! The tables, priorities and registers. `docs/reference/FIREWALL-TABLES.md` follows a packet through them.
 //!
 //! A table calls others like functions; one without a matching flow does nothing. [`TRACKED`], [`HITS`],
 //! [`CONNECTIONS`] and [`REFUSALS`] keep their numbers, so that packets and counts outlast an upgrade.

@@ -86,7 +86,7 @@ async fn the_documentation_lists_each_metric_there_is() {
          With `[metrics] listen`, a controller serves these metrics at `http://ADDRESS/metrics`: as OpenMetrics, or if the\n\
          client's `Accept` header prefers `text/plain`, in Prometheus' text format. A metric that\n\
          begins with \"On the leader\" has values on the leader only; scrape all controllers. Dashboard\n\
-         and alert rules are in [cluster-config/monitoring](../cluster-config/monitoring). A test generates this page\n\
+         and alert rules are in [cluster-config/monitoring](../../cluster-config/monitoring). A test generates this page\n\
          (`UPDATE_EXPECT=1 cargo nextest run -p asterismd metrics`).\n\n\
          | metric | kind | labels | |\n|---|---|---|---|\n",
     );
@@ -95,7 +95,7 @@ async fn the_documentation_lists_each_metric_there_is() {
         let labels: Vec<String> = labels.iter().map(|label| format!("`{label}`")).collect();
         text.push_str(&format!("| `{name}{suffix}` | {kind} | {} | {help} |\n", labels.join(", ")));
     }
-    expect_file!["../../../../../docs/METRICS.md"].assert_eq(&text);
+    expect_file!["../../../../../docs/reference/METRICS.md"].assert_eq(&text);
 }
 
 #[tokio::test]

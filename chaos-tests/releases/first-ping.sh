@@ -4,8 +4,9 @@
 #
 #   chaos-tests/releases/first-ping.sh [RELEASE]
 #
-# The prompt of a command names its system. Needs root. The systems share a private network. A container can't load a
-# kernel module, so the hosts use the userspace datapath, and the VMs are network namespaces.
+# The prompt of a command names its system; commands with a bare `$` are skipped.
+# Needs root. The systems share a private network. A container can't load a kernel module, so the hosts use the
+# userspace datapath, and the VMs are network namespaces.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 # shellcheck source=chaos-tests/releases/containers.sh
@@ -63,7 +64,8 @@ create_machine() {
     ip -n "$net-$1" -batch - <<<"link set lo up"$'\n'"link set eth0 up"$'\n'"address add ${address[$1]}/8 dev eth0"
     if [[ $1 = [ab] ]]; then
         ip netns add "$net-vm-$1"
-        ip -n "$net-$1" link add vm0 up mtu 1450 type veth peer eth0 mtu 1450 netns "$net-vm-$1"
+        ip -n "$net-$1" link add vm0 up mtu 1446 type veth \
+            peer eth0 address "52:54:00:00:00:0${address[$1]##*.}" mtu 1446 netns "$net-vm-$1"
         ip -n "$net-vm-$1" -batch - <<<"link set eth0 up"$'\n'"address add 192.168.7.${address[$1]##*.}/24 dev eth0"
     fi
     boot "$1"

@@ -31,14 +31,17 @@ fn the_tutorial_works_as_written() {
         (command, Vec::from_iter(lines.flat_map(|line| line.split("..."))))
     });
     let mut lab = Running(steps.next().unwrap().0.stderr(Stdio::piped()).spawn().unwrap());
-    let greeting = BufReader::new(lab.0.stderr.as_mut().unwrap()).lines().next().unwrap().unwrap();
+    let lines = BufReader::new(lab.0.stderr.as_mut().unwrap()).lines();
+    let greeting = lines.map(Result::unwrap).find(|line| !line.contains("--gateway")).unwrap();
     assert!(greeting.starts_with("Started"), "{greeting}");
     for (mut command, expected) in steps {
+        let must_fail = expected.iter().any(|part| part.contains("100% packet loss"));
         // A reader types more slowly than the cluster reacts.
         wait::until(format!("{command:?} prints {expected:?}"), PATIENCE, || {
             let output = command.output().unwrap();
             let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-            let is_expected = output.status.success() && expected.iter().all(|part| text.contains(part));
+            let is_expected =
+                output.status.success() != must_fail && expected.iter().all(|part| text.contains(part));
             if is_expected { Ok(()) } else { Err(text) }
         })
         .unwrap();

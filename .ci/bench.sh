@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs benchmarks and writes their tables into docs/reference/BENCHMARKS*.md: .ci/bench.sh [SECTION...]
+# Runs benchmarks, prints their tables, and updates those in docs/reference/BENCHMARKS.md: .ci/bench.sh [SECTION...]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -181,10 +181,10 @@ run_scenarios() {
         "$ASTERISM_BIN_DIR/asterism-lab" scenario "${files[@]}" --runs "${ROUNDS:-10}" --long --out "$out/$1"
 }
 
-# Replaces the lines between the section's marker and the next end marker.
+# Replaces the lines between the section's marker and the next end marker. A section without a marker is only printed.
 record() {
-    local page
-    page=$(grep -lx "<!-- bench $1 -->" docs/reference/BENCHMARKS*.md)
+    local page=docs/reference/BENCHMARKS.md
+    grep -qx "<!-- bench $1 -->" "$page" || return 0
     {
         sed "/^<!-- bench $1 -->$/q" "$page"
         echo '```text'
@@ -197,8 +197,10 @@ record() {
 }
 
 # The page explains the scenarios' columns once, and broken promises have lines of their own. One run has no median.
+# The page omits some details of `mesh` and `cost`.
 shorten() {
     sed '/./,$!d; /^Median \/ worst/,/TWICE:/d; s/ *$//' |
+        sed -E '/^(one broadcast|idle networks), /,/^$/d; /^(writes|reads), (256 clients|.*CPU)/d' |
         perl -pe 's{( / \d+)( \(<=?\d+\))?}{$2 . " " x length $1}ge if /of 1 held$/; s/ +(PROMISES|\d+ of \d+ held)$//'
 }
 

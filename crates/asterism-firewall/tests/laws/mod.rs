@@ -1,5 +1,5 @@
-//! The laws of `docs/tasks/FIREWALL.md`, over random histories on a real switch. No history empties the
-//! connection table.
+//! The laws of `docs/reference/FIREWALL-TABLES.md`, over random histories on a real switch. No history
+//! empties the connection table.
 
 mod audit;
 mod evaluator;

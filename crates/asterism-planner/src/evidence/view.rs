@@ -1,7 +1,7 @@
 //! What is known of one network on one host: rows from the picture, and states from the table of tunnels.
 
 use asterism_model::{
-    BfdState, HostId, NetworkId, ObservedBridge, ObservedInterface, ObservedPort, OvsVersion, RowUuid, Vni,
+    BfdState, HostId, NetworkId, ObservedInterface, ObservedPort, OvsVersion, RowUuid, Vni,
     target::tunnel_peer,
 };
 
@@ -56,11 +56,6 @@ impl<'a> View<'a> {
     /// Whether the tunnel to `peer` is alive, even if it is drained.
     pub fn lives(self, peer: HostId) -> bool {
         self.evidence(peer).is_some_and(TunnelEvidence::lives)
-    }
-
-    /// The bridge with its tunnels.
-    pub fn bridge(self) -> Option<&'a ObservedBridge> {
-        self.picture.bridges_of(self.network).next()
     }
 
     /// Its port towards the root or the VLAN, in a network of stars.

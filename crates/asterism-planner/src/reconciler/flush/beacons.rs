@@ -1,6 +1,6 @@
 //! Starts and stops [beacons](asterism_model::ObservedPort::has_beacon).
 //!
-//! With own tunnels, a beacon runs on the root's patch. In a trunk, it runs on the branch of the VM's network.
+//! With own tunnels, a beacon runs on the root's patch. In a trunk, it runs on the member's branch.
 
 use asterism_model::{
     Beacon, HostDiff, NetworkId, PortChange, RowUuid,

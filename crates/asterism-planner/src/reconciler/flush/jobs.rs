@@ -6,10 +6,7 @@ use super::{
     new_paths::has_gateway,
     triggers::{Cause, Trigger},
 };
-use crate::{
-    evidence::{TunnelEvidence, View},
-    reconciler::hosts::Lanes,
-};
+use crate::{evidence::TunnelEvidence, reconciler::hosts::Lanes};
 
 /// A leaf, the standby and the star-center of its pool, and those of the pool-center.
 const LONGEST_PATH: usize = 5;
@@ -118,8 +115,11 @@ pub fn exit(lanes: &Lanes, network: NetworkId, mut host: HostId) -> Option<HostI
 
 /// The MAC addresses of a host's VMs whose frames can reach the VLAN.
 pub fn addresses(lanes: &Lanes, network: NetworkId, host: HostId) -> impl Iterator<Item = &String> {
-    let bridge = lanes.view(network, host).and_then(View::bridge);
-    let guests = bridge.into_iter().flat_map(|bridge| bridge.guests.values());
+    let mut bridges = lanes.picture(host).into_iter().flat_map(|picture| picture.bridges.values());
+    let guests = bridges
+        .find(|bridge| bridge.network == Some(network))
+        .into_iter()
+        .flat_map(|bridge| bridge.guests.values());
     let connected =
         guests.filter(|guest| guest.vlan.is_none() && !guest.is_protected && guest.error.is_none());
     connected.map(|guest| &guest.mac).filter(|mac| !mac.is_empty())

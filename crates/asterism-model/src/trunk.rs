@@ -112,7 +112,7 @@ impl Side {
 }
 
 impl NetworkState {
-    /// Each has the name of its oldest member, and the settings of all. Its gateway names only the pool of theirs.
+    /// Each has the name of its oldest member, and the settings of all. Its gateway has only the pool.
     pub fn trunks(&self) -> &BTreeMap<NetworkId, PrivateNetwork> {
         &self.trunks
     }

@@ -152,7 +152,7 @@ impl Election<'_> {
         self.vlans(host).into_values().find_map(Result::err)
     }
 
-    /// What a host of the gateways' pool shows of each VLAN, by network. One that does not answer has no proof.
+    /// What a host of the gateways' pool shows of each VLAN, by network. A silent one has no proof.
     pub fn vlans(&self, host: &Host) -> BTreeMap<NetworkId, Result<Proof, Obstacle>> {
         if self.gateway_pool != Some(host.pool) {
             return BTreeMap::new();

@@ -2,7 +2,7 @@
 //!
 //! Gateways on shared tunnels have one root. A host is better for them only if it lacks fewer VLANs.
 
-use std::collections::BTreeSet;
+use std::{cmp::Ordering, collections::BTreeSet};
 
 use asterism_model::{Cause, DirectedKeys, HostId, NetworkId, NextCenter, PoolId, Star, Vni};
 
@@ -41,6 +41,16 @@ impl Succession<'_> {
 
     /// Why `host` lacks a VLAN of `other`, if it lacks more VLANs than `other` does.
     pub(super) fn vlan_deficit(&self, host: HostId, other: HostId) -> Option<Obstacle> {
+        self.compare_vlans(host, other).filter(|(order, _)| order.is_gt()).map(|(_, obstacle)| obstacle)
+    }
+
+    /// Why a move would take a gateway down, unless it brings more of them up.
+    pub(super) fn vlan_loss(&self, successor: HostId, center: HostId) -> Option<Obstacle> {
+        self.compare_vlans(successor, center).filter(|(order, _)| order.is_ge()).map(|(_, obstacle)| obstacle)
+    }
+
+    /// Compares how many VLANs both lack, and says why `host` lacks one of `other`. `None` if it has all.
+    fn compare_vlans(&self, host: HostId, other: HostId) -> Option<(Ordering, Obstacle)> {
         self.election.gateway_pool?;
         let is_plugged_by_pool = self.host(host)?.xapi.is_some();
         let [mut own, others] = [host, other]
@@ -58,10 +68,9 @@ impl Succession<'_> {
             }
             Err(_) => true,
         });
-        if own.len() <= others.keys().filter(|network| other_lacks(network)).count() {
-            return None;
-        }
-        own.into_iter().find(|(network, _)| !other_lacks(network))?.1.err()
+        let order = own.len().cmp(&others.keys().filter(|network| other_lacks(network)).count());
+        let (_, found) = own.into_iter().find(|(network, _)| !other_lacks(network))?;
+        Some((order, found.err()?))
     }
 
     /// The host that should replace a center without the VLAN.

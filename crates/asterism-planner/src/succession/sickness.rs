@@ -99,7 +99,7 @@ impl Succession<'_> {
         first
             .into_iter()
             .chain(best)
-            .find(|host| self.is_well(*host) && self.vlan_deficit(*host, sick).is_none())
+            .find(|host| self.is_well(*host) && self.vlan_loss(*host, sick).is_none())
     }
 
     fn is_well(&self, host: HostId) -> bool {

@@ -135,7 +135,7 @@ impl Succession<'_> {
         let is_member = |host: &HostId| self.host(*host).is_some_and(|host| host.pool == pool);
         star.standby = star.standby.filter(is_member);
         star.drained = star.drained.filter(|drain| is_member(&drain.host));
-        let keeps_vlan = |host| self.vlan_deficit(host, star.center.holder).is_none();
+        let keeps_vlan = |host| self.vlan_loss(host, star.center.holder).is_none();
         star.next = star.next.filter(|next| self.is_fit(next.host, pool) && keeps_vlan(next.host));
         star.next = star.next.filter(|next| !self.would_sicken(star.center.holder, next.host));
         let goal = self.center_with_vlan(pool, &star).or_else(|| self.goal(pool, &star, &mut step));
@@ -182,7 +182,7 @@ impl Succession<'_> {
             if star.next.is_some_and(|next| next.host == preferred) {
                 return star.next;
             }
-            let standing = |host| match self.vlan_deficit(preferred, center) {
+            let standing = |host| match self.vlan_loss(preferred, center) {
                 Some(obstacle) => Err(obstacle.to_string()),
                 None => {
                     let since = self.election.eligibility(host)?;
@@ -214,8 +214,7 @@ impl Succession<'_> {
                 star.standby.filter(|host| self.is_electable(*host)),
                 self.election.best(hosts, Some(center)),
             ];
-            let with_vlan =
-                able.into_iter().flatten().filter(|host| self.vlan_deficit(*host, center).is_none());
+            let with_vlan = able.into_iter().flatten().filter(|host| self.vlan_loss(*host, center).is_none());
             if let Some(host) = with_vlan.min_by_key(|host| self.election.health(*host)) {
                 if !self.would_sicken(center, host) {
                     return Some(NextCenter { host, cause: Cause::Disabled });

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use asterism_model::{RowUuid, SiteBridge, SiteInterface, Topology};
+use asterism_model::{Qinq, RowUuid, SiteBridge, SiteInterface, Topology};
 
 use super::*;
 
@@ -279,6 +279,10 @@ fn ports_reach_another_bridge_only_after_the_switch_has_removed_them() {
 fn shared() -> World {
     let mut world =
         started(World::of("level 6\npool p\nhost p/h1 10.0.0.1\nhost p/h2 10.0.0.2\nhost p/h3 10.0.0.3"));
+    for host in [A, B, C] {
+        world.hosts.get_mut(&host).unwrap().edit(|rows| rows.qinq = Qinq::TwoTags);
+        world.changed(host);
+    }
     for tag in 1..=3 {
         world.operate(&format!("network n{tag} p resilience=dual tunnels=shared gateway=p:site:{tag}"));
         world.settle();
@@ -309,6 +313,10 @@ fn the_root_of_shared_gateways_moves_only_to_a_host_with_more_vlans() {
                 .any(|line| line.starts_with("Broken") && line.contains(&format!("network {name}:")));
             assert_eq!(is_down, down.contains(&name), "{vlans:?}: {all}");
         }
+        // Only in the first case does another host have the VLANs of the root.
+        world.operate(&format!("disable p/{expected}"));
+        world.settle();
+        assert_eq!(root(&world) != expected, vlans[0] == vlans[2] && expected == A, "{vlans:?}");
     }
 }
 

@@ -7,7 +7,9 @@ mod path;
 use std::{collections::BTreeSet, net::IpAddr};
 
 use asterism_api::{Class, Client, Failure, v1};
-use asterism_model::{HostRef, NetworkId, gateway::patch_name, observed::is_local_id};
+use asterism_model::{
+    HostRef, NetworkId, gateway::patch_name, gateway_bridge::BranchId, observed::is_local_id,
+};
 
 use crate::{
     output::table::one_line,
@@ -145,13 +147,20 @@ async fn common_topologies(
     Ok((index, topologies))
 }
 
+fn gateway_port(topology: &v1::Topology) -> String {
+    let member = NetworkId(topology.network_id);
+    let Some(sharing) = &topology.sharing else { return patch_name(member).into() };
+    let [patch, _] = BranchId { trunk: NetworkId(sharing.tunnels_id), member }.names();
+    patch.into()
+}
+
 /// All pairs of a source and a destination interface on this network.
 fn pairs(topology: &v1::Topology, from: &End, to: &End) -> Vec<(v1::VmInterface, v1::VmInterface)> {
     let gateway = |other: &v1::VmInterface| {
         topology.gateway.as_ref().map(|_| v1::VmInterface {
             name: GATEWAY.into(),
             host: path::gateway_for(topology, &other.host).into(),
-            port: patch_name(NetworkId(topology.network_id)).into(),
+            port: gateway_port(topology),
             ..Default::default()
         })
     };

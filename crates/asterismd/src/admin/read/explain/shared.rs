@@ -1,7 +1,7 @@
 //! Explains what shared tunnels mean for a network or a host.
 
 use asterism_api::v1;
-use asterism_model::{Host, Listing, NetworkState, PrivateNetwork, trunk::tag_of};
+use asterism_model::{Host, Listing, NetworkState, PrivateNetwork};
 use asterism_planner::{
     Evidence,
     verify::{guest_tags_note, is_detached},
@@ -15,11 +15,11 @@ pub(super) fn of_network(
     network: &PrivateNetwork,
 ) -> Option<v1::Finding> {
     let others = state.members_of(network.trunk?).filter(|it| it.id != network.id);
-    let (others, tag) = (Listing::from_iter(others.map(|it| &it.name)), tag_of(network.id));
+    let others = Listing::from_iter(others.map(|it| &it.name));
     let text = match others.is_empty() {
-        true => format!("shared tunnels, as VLAN {tag}: no other network uses them yet"),
+        true => "shared tunnels: no other network uses them yet".into(),
         false => {
-            format!("shared tunnels, as VLAN {tag}: VNI, centers and failover are also those of {others}")
+            format!("shared tunnels: VNI, centers and failover are also those of {others}")
         }
     };
     let hosts = || state.participants_of(network).map(|host| host.id);

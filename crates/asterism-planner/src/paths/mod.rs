@@ -188,16 +188,16 @@ impl PathTable {
     }
 
     /// Ends the waits that have lasted too long, and forgets results that can't be renewed.
-    fn expire(&mut self, now: Tick) {
+    fn expire(&mut self, now: Tick, heard: Tick) {
         for readiness in self.hosts.values_mut() {
             if let Readiness::Expected { since } = *readiness
-                && since + timing::BRIDGE_CALL <= now
+                && since + timing::BRIDGE_CALL <= heard
             {
                 *readiness = Readiness::Absent { since };
             }
         }
         for (pair, path) in &mut self.paths {
-            path.asked_at.take_if(|at| *at + timing::PATH_PROOF <= now);
+            path.asked_at.take_if(|at| *at + timing::PATH_PROOF <= heard);
             let is_ready = pair.iter().all(|end| self.hosts.get(&end.host) == Some(&Readiness::Ready));
             let is_old = path.history.measured_at().is_some_and(|at| at + timing::PATH_RESULT <= now);
             if is_old && (!is_ready || path.is_uncounted || path.is_silent()) {
@@ -208,11 +208,12 @@ impl PathTable {
         self.saturated_at.retain(|_, at| now < *at + timing::PATH_RESULT);
     }
 
-    /// Draws all conclusions. Returns whether elections may now have another result.
-    pub(crate) fn review(&mut self, state: &NetworkState, now: Tick) -> bool {
+    /// Draws all conclusions. Returns whether elections may now have another result. The leader has read all
+    /// answers up to `heard`.
+    pub(crate) fn review(&mut self, state: &NetworkState, now: Tick, heard: Tick) -> bool {
         let doubts = |it: &Self| (it.suspects.clone(), it.recovering.clone(), it.stalling.clone());
         let before = doubts(self);
-        self.expire(now);
+        self.expire(now, heard);
         self.assign_blame(state, now);
         self.judge_slowed(state, now);
         before != doubts(self) || !self.sick.is_empty()

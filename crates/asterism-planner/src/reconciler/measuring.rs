@@ -162,7 +162,8 @@ impl Measuring {
         if table.revision != state.revision() {
             table.survey(state, now);
         }
-        let learned = if table.review(state, now) { Learned::Health } else { Learned::Results };
+        let learned =
+            if table.review(state, now, context.heard(now)) { Learned::Health } else { Learned::Results };
         self.running.take_if(|round| round.began + context.settings.answer <= now);
         if self.running.is_none() {
             let is_regular = self.next_regular <= now;
@@ -175,7 +176,7 @@ impl Measuring {
             }
         }
         let calls = table.hosts.values().filter_map(|readiness| match readiness {
-            Readiness::Expected { since } => Some(*since + timing::BRIDGE_CALL),
+            Readiness::Expected { since } => Some(context.next_look(now).max(*since + timing::BRIDGE_CALL)),
             Readiness::Ready | Readiness::Absent { .. } | Readiness::Unable(_) => None,
         });
         let next_round = self.running.as_ref().map_or(self.next_regular, |_| now + timing::ROUND);

@@ -318,3 +318,12 @@ fn the_bridge_avoids_the_keys_of_networks_and_goes_with_the_setting() {
     trial.world.operate("settings measure-paths=false");
     assert_eq!(key(trial.run(1)), None);
 }
+
+#[test]
+fn a_sick_center_is_found_although_the_paths_of_a_large_cluster_take_turns() {
+    let mut trial = Trial::dual(&[16; 9]);
+    trial.run(20);
+    let (all, tested) = (found(&trial.world, None).measured_paths, trial.rounds.last().unwrap().tests.len());
+    assert!(all > 256 && tested < all / 2, "{tested} of {all}");
+    assert_eq!(trial.sicken(&[1], Loses(50)).run(40).roots(), [1, 2]);
+}

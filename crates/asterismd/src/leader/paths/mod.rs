@@ -31,11 +31,14 @@ impl PathTester {
         Self { thread, inbox, labels: Labels::default(), switches: BTreeMap::new(), tasks: JoinSet::new() }
     }
 
-    /// Keeps a task for each host whose switch has run, while there is anything to measure.
+    /// Starts a task for each host whose switch has run, if there is anything to measure.
+    ///
+    /// A task stays as long as its host. With a second one, the end of the old connection could be reported
+    /// after the new call, and the host would never be measured again.
     pub fn follow(&mut self, state: &NetworkState, lanes: &[LaneStatus]) -> Bridges {
         while self.tasks.try_join_next().is_some() {}
         let is_wanted = state.measures_paths() && !state.networks().is_empty();
-        self.switches.retain(|host, _| is_wanted && state.hosts().contains_key(host));
+        self.switches.retain(|host, _| state.hosts().contains_key(host));
         let has_switch =
             |lane: &&LaneStatus| lane.picture.as_ref().is_some_and(|it| it.ovs_version.is_some());
         for lane in lanes.iter().filter(|_| is_wanted).filter(has_switch) {
@@ -45,7 +48,11 @@ impl PathTester {
                 switch
             });
         }
-        self.switches.iter().map(|(host, it)| ((NO_NETWORK, *host), it.calls.clone())).collect()
+        self.switches
+            .iter()
+            .filter(|_| is_wanted)
+            .map(|(host, it)| ((NO_NETWORK, *host), it.calls.clone()))
+            .collect()
     }
 
     pub fn start(&mut self, round: Arc<Round>, mut meters: BTreeMap<HostId, TrafficMeter>) {

@@ -10,8 +10,8 @@ trap '[ $? = 0 ] || print_diagnostics' EXIT
 . /share/site.sh
 
 networks=(
-    "red 101 --encrypted --gateway p1:br1,vlan=120,allow-unencrypted --yes"
-    "green 102 --encrypted --tunnels shared"
+    "red 101 --encrypted --tunnels shared --gateway p1:br1,vlan=120,allow-unencrypted --yes"
+    "green 102 --encrypted"
     "plain 103 --encapsulation geneve --tunnels shared"
 )
 # The client is on host c. Its packets to the other pool pass the root, a or b.

@@ -91,7 +91,7 @@ fn create(lab: &mut Lab, number: u16, values: &[&str]) -> Result<()> {
     });
     let command =
         format!("network create {network} --pool p1,prefer={}{}", ROOT.host_name(), String::from_iter(flags));
-    let preview = stage::wait_for_output(lab, &format!("{command} --dry-run"), 0, "")?;
+    let preview = stage::wait_for_output(lab, &format!("{command} --dry-run"), 10, "")?;
     let loses_offload = values.contains(&"shared") && !values.contains(&"vxlan");
     assert_eq!(preview.contains("segmentation offload"), loses_offload, "{preview}");
     lab.ctl(&format!("{command} --yes"))?;

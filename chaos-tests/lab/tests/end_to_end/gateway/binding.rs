@@ -12,7 +12,7 @@ const HOSTS: [&str; 3] = ["h1", "h2", "h3"];
 #[test]
 fn a_gateway_follows_neither_a_reused_name_nor_a_changed_tag() {
     end_to_end!(|| {
-        let lab = isolated(1)?;
+        let lab = isolated(1, "")?;
         let (xapi, far) = (lab.xapi(1)?.simulator(), vm_on(FAR));
         let remove =
             |label| HOSTS.iter().for_each(|host| xapi.remove_vlan(host, label).expect("it is unused"));

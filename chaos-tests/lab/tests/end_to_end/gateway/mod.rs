@@ -22,19 +22,22 @@ const BLUE: &str = "blue";
 const FAR: HostName = HostName::new(2, 1);
 
 /// Three hosts with the VLAN and one in another pool, each with a VM of an isolated network.
-fn isolated(xapi_pools: u8) -> Result<Lab> {
+fn isolated(xapi_pools: u8, options: &str) -> Result<Lab> {
     let mut lab = Lab::builder().xapi_pools(xapi_pools).hosts(3).controllers(1).build()?;
     lab.add_host(FAR.pool)?;
     lab.add_vlan(1, BLUE, Cidr::new([192, 168, 7, 254].into(), 24))?;
     lab.bootstrap_cluster()?;
-    lab.ctl(&format!("network create blue --pool {} --pool p2 --wait verified", lab.attachment(1)))?;
+    lab.ctl(&format!(
+        "network create blue --pool {} --pool p2 {options} --wait verified",
+        lab.attachment(1)
+    ))?;
     let hosts = lab.host_names();
     stage::add_vms(&mut lab, BLUE, &hosts)?;
     Ok(lab)
 }
 
 fn joined(xapi_pools: u8) -> Result<Lab> {
-    let lab = isolated(xapi_pools)?;
+    let lab = isolated(xapi_pools, "")?;
     lab.ctl(&format!("network update blue --gateway {} --yes --wait verified", lab.gateway(1)))?;
     Ok(lab)
 }

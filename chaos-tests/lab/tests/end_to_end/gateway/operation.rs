@@ -21,7 +21,7 @@ for to, rest in [('0180c2000000', '0026424203'), ('ff' * 6, '8100000788b5'), ('f
 #[test]
 fn a_gateway_needs_consent_is_shown_everywhere_and_leaves_nothing_behind() {
     end_to_end!(|| {
-        let mut lab = isolated(0)?;
+        let mut lab = isolated(0, "")?;
         let (far, add) = (vm_on(FAR), "network update blue --gateway p1:xenbr2,vlan=120");
         let is_reached = |lab: &Lab| lab.netns(OFFICE)?.ping(lab.vm(&far)?.address().into());
         for (gateway, reason) in

@@ -79,7 +79,7 @@ fn a_dead_vlan_is_reported_and_probes_form_no_loop_after_a_reset() {
 #[test]
 fn a_gateway_and_its_probes_follow_their_vlan_to_other_bridges() {
     end_to_end!(|| {
-        let lab = isolated(0)?;
+        let lab = isolated(0, "")?;
         let on_all = |line: &str| {
             lab.hosts()
                 .filter(|host| host.name() != FAR)

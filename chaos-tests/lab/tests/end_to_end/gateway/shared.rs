@@ -7,7 +7,7 @@ use asterism_lab::{
     probe::{FAILOVER, Flow, Probe, ProbePlan},
 };
 
-use super::{BLUE, operation::STRAYS, settle};
+use super::{BLUE, isolated, operation::STRAYS, plan, settle, vm_on};
 use crate::end_to_end::stage::{self, CALM, PATIENCE, end_to_end, wait_for_output};
 
 /// The promise for 20 networks.
@@ -87,7 +87,7 @@ fn a_failed_vlan_does_not_cut_off_another() {
 
         lose_vlan(standby)?;
         wait_for_output(&lab, "verify n121", 9, "no probe passes")?;
-        wait_for_output(&lab, &format!("trace {leaf} gateway --network blue"), 0, "no problem")?;
+        wait_for_output(&lab, &format!("trace vm-{} gateway", vm_on(leaf)), 0, "ag1-z0001")?;
         eprintln!("the other VLAN: {}", probe.report_of(mark, is_blue).totals());
         stage::assert_gaps_below(FAILOVER, &probe, mark, is_blue)
     });
@@ -139,5 +139,19 @@ fn a_gateway_converts_in_both_directions_is_repaired_and_leaves_nothing_behind()
             assert!(!vsctl(&lab, host, "list-ports xenbr2")?.contains("av"));
         }
         Ok(())
+    });
+}
+
+#[test]
+fn a_shared_gateway_in_an_xcp_ng_pool_survives_a_reboot_of_its_root() {
+    end_to_end!(|| {
+        let mut lab = isolated(1, "--tunnels shared")?;
+        lab.ctl(&format!("network update blue --gateway {} --yes --wait verified", lab.gateway(1)))?;
+        let probe = lab.probe(&plan(&lab))?;
+        let [root, ..] = settle(&lab, &probe)?;
+        lab.reboot_host(root)?;
+        lab.replug_vms(root)?;
+        settle(&lab, &probe)?;
+        stage::assert_broadcasts_arrive_once(&lab)
     });
 }

@@ -28,8 +28,8 @@ pub(crate) fn path_bridge(replica: &Replica) -> Option<ObservedPathBridge> {
 }
 
 fn settings(replica: &Replica, bridge: &Row) -> Option<PathBridge> {
-    let ours = replica.referred(bridge, "ports", Table::Port).filter(|(_, port)| is_ours(port));
-    let ports: Vec<_> = ours.map(|(_, port)| test_port(replica, port)).collect::<Option<_>>()?;
+    let ports: Vec<_> =
+        tunnel_ports(replica, bridge).map(|(_, port)| test_port(replica, port)).collect::<Option<_>>()?;
     let (_, key) = *ports.first()?;
     if bridge.text("fail_mode") != "secure" || ports.iter().any(|(_, other)| *other != key) {
         return None;
@@ -42,6 +42,16 @@ fn settings(replica: &Replica, bridge: &Row) -> Option<PathBridge> {
         key,
         kinds: ports.into_iter().map(|(kind, _)| kind).collect(),
     })
+}
+
+/// Our ports, without that of the bridge itself.
+pub(crate) fn tunnel_ports<'a>(
+    replica: &'a Replica,
+    bridge: &'a Row,
+) -> impl Iterator<Item = (RowUuid, &'a Row)> {
+    replica
+        .referred(bridge, "ports", Table::Port)
+        .filter(|(_, port)| is_ours(port) && port.text("name") != PATH_BRIDGE)
 }
 
 /// The kind and the key of a correct port.

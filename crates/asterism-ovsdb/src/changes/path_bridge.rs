@@ -10,8 +10,7 @@ use serde_json::{Value, json};
 use super::{Builder, ChangeRefusal};
 use crate::{
     firewall::{DATAPATH_KEY, PROTOCOLS},
-    observe::is_ours,
-    path_bridge::{find, options, test_port},
+    path_bridge::{find, options, test_port, tunnel_ports},
     row::Row,
     schema::Table,
     value::{map_json, uuid_json},
@@ -32,7 +31,12 @@ impl Builder<'_> {
     }
 
     fn add_path_bridge(&mut self, wanted: &PathBridge) -> Result<(), ChangeRefusal> {
-        let ports = Vec::from_iter(wanted.kinds.iter().map(|kind| self.insert_test_port(*kind, wanted.key)));
+        let mut ports =
+            Vec::from_iter(wanted.kinds.iter().map(|kind| self.insert_test_port(*kind, wanted.key)));
+        // Otherwise the switch makes this device only while the bridge has a controller, and warns at
+        // each change. A toolstack restart would remove the device, which can cost VMs a packet.
+        let own = json!({ "name": PATH_BRIDGE, "type": "internal", "external_ids": mark() });
+        ports.push(self.insert_protected_port(PATH_BRIDGE, own));
         let mut row = self.path_bridge_columns(wanted)?;
         row["name"] = json!(PATH_BRIDGE);
         row["external_ids"] = mark();
@@ -50,8 +54,7 @@ impl Builder<'_> {
         row: &Row,
     ) -> Result<(), ChangeRefusal> {
         let (mut missing, mut wrong) = (wanted.kinds.clone(), Vec::new());
-        for (uuid, port) in self.replica.referred(row, "ports", Table::Port).filter(|(_, port)| is_ours(port))
-        {
+        for (uuid, port) in tunnel_ports(self.replica, row) {
             if !test_port(self.replica, port)
                 .is_some_and(|(kind, key)| key == wanted.key && missing.remove(&kind))
             {
@@ -77,7 +80,6 @@ impl Builder<'_> {
         }))
     }
 
-    /// `emer-reset` clears the bridge's `fail_mode`. It keeps `protected`, so no frame passes between ports.
     fn insert_test_port(&mut self, kind: TunnelKind, key: Vni) -> Value {
         let name = kind.test_port_name();
         let interface = json!({
@@ -87,10 +89,15 @@ impl Builder<'_> {
             "ofport_request": kind.test_port(),
             "external_ids": mark(),
         });
-        let interface = self.insert(Table::Interface, &name, interface);
+        self.insert_protected_port(&name, interface)
+    }
+
+    /// `emer-reset` clears the bridge's `fail_mode`. It keeps `protected`, so no frame passes between ports.
+    fn insert_protected_port(&mut self, name: &str, interface: Value) -> Value {
+        let interface = self.insert(Table::Interface, name, interface);
         let port =
             json!({ "name": name, "interfaces": interface, "protected": true, "external_ids": mark() });
-        self.insert(Table::Port, &name, port)
+        self.insert(Table::Port, name, port)
     }
 }
 

@@ -37,7 +37,7 @@ impl World {
             let is_possible = !topology.is_mesh() && bridges.any(|bridge| !bridge.accepts_bpdus);
             let root = topology.root().and_then(|root| rows(state.hosts().get(&root)?));
             if is_possible
-                && !root.is_some_and(|root| root.vlan_port(state.owner_id(network.id), network.id).is_some())
+                && root.and_then(|root| root.vlan_port(state.owner_id(network.id), network.id)).is_none()
             {
                 return Err(format!("the root of {} is not joined to its VLAN", network.id));
             }

@@ -216,8 +216,8 @@ impl World {
         all
     }
 
-    /// Connects an interface to the network's VLAN if it is a patch, and returns the site's end. A gateway bridge
-    /// learns nothing, so it is a part of the cable.
+    /// Connects an interface to the network's VLAN if it is a patch, and returns the site's end. A gateway
+    /// bridge learns nothing, so it is a part of the cable.
     fn join_vlan(&self, network: NetworkId, interface: &mut Interface) -> Option<Interface> {
         let number = interface.switch.machine()?;
         let machine = Some(&self.machines[number]).filter(|machine| machine.reaches_vlans())?;

@@ -74,6 +74,8 @@ pub struct Branch {
     pub vlan_port: Option<VlanPort>,
     /// See [`crate::ObservedPort::has_beacon`].
     pub has_beacon: bool,
+    /// Whether `Bridge.flood_vlans` has its tag. A toolstack restart clears that column.
+    pub is_flooded: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -88,6 +90,8 @@ pub enum GatewayBridgeChange {
         row: RowUuid,
     },
     AddBranch(BranchId, VlanPlace),
+    /// Ends the learning of addresses for an existing branch.
+    Flood(BranchId),
     Beacon(BranchId, Beacon),
 }
 

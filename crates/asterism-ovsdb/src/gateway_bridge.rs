@@ -43,18 +43,21 @@ pub(crate) fn trunk_gateways(replica: &Replica) -> BTreeMap<NetworkId, TrunkGate
             let (bridge_name, name) = (bridge.text("name").into(), row.text("name").into());
             branch.ends.push(PortRemoval { bridge: uuid, bridge_name, port, name });
             let [patch, vlan_port] = id.names();
+            let tag = i64::from(tag_of(id.member));
             if network(row) != Some(id.member) {
                 continue;
             }
             if is_of_site(bridge) && is_vlan_port(replica, bridge, row, &vlan_port, &patch) {
                 branch.vlan_port = Some(VlanPort { port, place: place(uuid, bridge, row) });
             } else if correct_for == Some(id.trunk)
-                && passes_only(bridge, row, tag_of(id.member).into())
+                && adds_tag(bridge, row, tag)
+                && matches!(row.text("lacp"), "" | "off")
                 && let [(interface_uuid, interface)] =
                     Vec::from_iter(replica.referred(row, "interfaces", Table::Interface))[..]
                 && is_patch(interface, &patch, &vlan_port)
             {
                 (branch.patch, branch.has_beacon) = (Some(interface_uuid), runs_bfd(interface));
+                branch.is_flooded = bridge.integers("flood_vlans").any(|flooded| flooded == tag);
             }
         }
     }
@@ -76,11 +79,4 @@ fn gateway_bridge(replica: &Replica, trunk: NetworkId, uuid: RowUuid, bridge: &R
             && !accepts_bpdus(bridge),
         foreign_ports: ports().filter(|port| !is_ours(port)).count(),
     }
-}
-
-/// Whether the port gets every frame with this tag, and no other.
-fn passes_only(bridge: &Row, port: &Row, tag: i64) -> bool {
-    adds_tag(bridge, port, tag)
-        && matches!(port.text("lacp"), "" | "off")
-        && bridge.integers("flood_vlans").any(|flooded| flooded == tag)
 }

@@ -58,6 +58,9 @@ fn gateway_line(change: &GatewayBridgeChange) -> String {
         GatewayBridgeChange::AddBranch(id, place) => {
             format!("+ port {} on {}", id.names()[1], place.bridge_name)
         }
+        GatewayBridgeChange::Flood(id) => {
+            format!("~ bridge {}: floods tag {}", gateway_bridge_name(id.trunk), tag_of(id.member))
+        }
         GatewayBridgeChange::Beacon(id, _) => format!("~ interface {}", id.names()[0]),
     }
 }

@@ -35,6 +35,10 @@ pub(super) fn apply(
                 rows.site_bridges.get(&place.bridge).ok_or("the bridge of a VLAN is gone")?;
                 add_branch(rows.trunk_gateways.entry(id.trunk).or_default(), *id, place, last_row)?;
             }
+            GatewayBridgeChange::Flood(id) => {
+                let branch = rows.trunk_gateways.entry(id.trunk).or_default().branches.get_mut(&id.member);
+                branch.ok_or("a branch to flood is gone")?.is_flooded = true;
+            }
             GatewayBridgeChange::Beacon(id, beacon) => {
                 let branch = rows.trunk_gateways.entry(id.trunk).or_default().branches.get_mut(&id.member);
                 branch.ok_or("the branch of a beacon is gone")?.has_beacon =
@@ -61,7 +65,8 @@ fn add_branch(
         PortRemoval { bridge, bridge_name, port: next_row(last_row), name: name.into() }
     }));
     let vlan_port = Some(VlanPort { port: ends[1].port, place: place.clone() });
-    let branch = Branch { ends, patch: Some(next_row(last_row)), vlan_port, has_beacon: false };
+    let branch =
+        Branch { ends, patch: Some(next_row(last_row)), vlan_port, has_beacon: false, is_flooded: true };
     match shown.branches.insert(id.member, branch) {
         Some(_) => Err(format!("constraint violation: {} has a branch", id.member)),
         None => Ok(()),

@@ -9,7 +9,7 @@ use asterism_model::{
     target::NETWORK_KEY,
     trunk::tag_of,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{Builder, ChangeRefusal, trunk::tagging_columns};
 use crate::{gateway_bridge::served_trunk, schema::Table, transaction::mutate, value::map_json};
@@ -35,6 +35,7 @@ impl Builder<'_> {
                     }
                     self.add_branch(*id, place)?;
                 }
+                GatewayBridgeChange::Flood(id) => self.flood(*id)?,
                 GatewayBridgeChange::Beacon(id, beacon) => {
                     let [patch, _] = id.names();
                     self.change_beacon(&patch, beacon);
@@ -65,14 +66,24 @@ impl Builder<'_> {
         Ok(())
     }
 
-    /// Only two ports have the member's tag. So the bridge floods it, and learns nothing that needs a flush.
     fn add_branch(&mut self, id: BranchId, place: &VlanPlace) -> Result<(), ChangeRefusal> {
-        self.require(Table::Bridge, "flood_vlans")?;
         let [patch, vlan_port] = id.names();
         let port = self.insert_end(id.member, &patch, &vlan_port, tagging_columns(id.member));
-        let adding = json!([["ports", "insert", port], ["flood_vlans", "insert", tag_of(id.member)]]);
-        let write = mutate(Table::Bridge, json!([["name", "==", gateway_bridge_name(id.trunk)]]), adding);
-        self.writes.push((format!("adding port {patch}"), write));
+        self.extend_gateway_bridge(id.trunk, "ports", &port);
+        self.flood(id)?;
         self.add_vlan_port(id.member, &[vlan_port, patch], place)
+    }
+
+    /// Only two ports have the member's tag. So the bridge floods it, and learns nothing that needs a flush.
+    fn flood(&mut self, id: BranchId) -> Result<(), ChangeRefusal> {
+        self.require(Table::Bridge, "flood_vlans")?;
+        self.extend_gateway_bridge(id.trunk, "flood_vlans", &json!(tag_of(id.member)));
+        Ok(())
+    }
+
+    fn extend_gateway_bridge(&mut self, trunk: NetworkId, column: &str, value: &Value) {
+        let name = gateway_bridge_name(trunk);
+        let write = mutate(Table::Bridge, json!([["name", "==", name]]), json!([[column, "insert", value]]));
+        self.writes.push((format!("adding to the {column} of bridge {name}"), write));
     }
 }

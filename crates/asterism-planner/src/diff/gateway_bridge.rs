@@ -45,6 +45,11 @@ impl Differ<'_> {
             if wanted.remove(member).is_none_or(|wanted| place != Some(&wanted)) {
                 self.result.scope.add(trunk);
                 self.result.diff.remove_ports.extend(branch.ends.iter().cloned());
+            } else if !branch.is_flooded {
+                self.change_gateway_bridge(
+                    trunk,
+                    GatewayBridgeChange::Flood(BranchId { trunk, member: *member }),
+                );
             }
         }
         if self.observed.lags {

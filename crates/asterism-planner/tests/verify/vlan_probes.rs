@@ -293,7 +293,8 @@ fn shared() -> World {
 
 #[test]
 fn the_root_of_shared_gateways_moves_only_to_a_host_with_more_vlans() {
-    let cases: [([&[u16]; 3], HostId, &[&str]); 4] = [
+    type VlansByHost = [&'static [u16]; 3];
+    let cases: [(VlansByHost, HostId, &[&str]); 4] = [
         ([&[1, 2], &[1, 2], &[1, 2]], A, &["n3"]),
         ([&[1, 2], &[2, 3], &[1, 3]], A, &["n3"]),
         ([&[1, 2], &[1, 2], &[1, 2, 3]], C, &[]),

@@ -143,12 +143,18 @@ fn a_gateway_converts_in_both_directions_is_repaired_and_leaves_nothing_behind()
 }
 
 #[test]
-fn a_shared_gateway_in_an_xcp_ng_pool_survives_a_reboot_of_its_root() {
+fn a_shared_gateway_in_an_xcp_ng_pool_survives_a_toolstack_restart_and_a_reboot() {
     end_to_end!(|| {
         let mut lab = isolated(1, "--tunnels shared")?;
         lab.ctl(&format!("network update blue --gateway {} --yes --wait verified", lab.gateway(1)))?;
         let probe = lab.probe(&plan(&lab))?;
         let [root, ..] = settle(&lab, &probe)?;
+        let branch = vsctl(&lab, root, "get port ag1-z0001 _uuid")?;
+        lab.xapi(1)?.simulator().restart_toolstack(&root.host_name());
+        settle(&lab, &probe)?;
+        vsctl(&lab, root, "wait-until bridge asgz0001 flood_vlans=1")?;
+        assert_eq!(vsctl(&lab, root, "get port ag1-z0001 _uuid")?, branch, "a new branch would lose packets");
+
         lab.reboot_host(root)?;
         lab.replug_vms(root)?;
         settle(&lab, &probe)?;

@@ -11,7 +11,11 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use asterism_lab::{ControllerState, Lab, find_program, probe::LeakProbe, wait};
+use asterism_lab::{
+    Cidr, ControllerState, HostName, Lab, find_program,
+    probe::{LeakProbe, ProbePlan},
+    wait,
+};
 use asterism_model::FeatureLevel;
 
 use super::{
@@ -19,11 +23,13 @@ use super::{
     controllers::time_to_write,
     report::StepResult,
     run_steps,
-    testbed::{BLUE, TIMEOUT, Testbed, announce},
+    testbed::{BLUE, GREEN, TICK, TIMEOUT, Testbed, announce},
 };
 
 /// The replica on whose data the older version is started after finalization.
 const LEFT_BEHIND: u8 = 3;
+/// The network with shared tunnels.
+const SHARED: &str = "teal";
 
 /// Runs the test in a new laboratory, inside the sandbox.
 pub(crate) fn run(older: &Path, keep: Option<PathBuf>) -> Result<ExitCode> {
@@ -50,6 +56,7 @@ pub(crate) fn run(older: &Path, keep: Option<PathBuf>) -> Result<ExitCode> {
     ];
     if level >= u64::from(FeatureLevel::FIREWALL.number()) {
         steps.insert(1, ("enforce a firewall with the old version", &enforce));
+        steps.insert(2, ("add a gateway and shared tunnels with the old version", &add_features));
         steps.push(("count the packets that the firewall should have refused", &find_leaks));
     }
     if has_lower_level {
@@ -96,6 +103,19 @@ fn enforce_firewall(testbed: &Testbed, forbidden: &OnceCell<LeakProbe>) -> Resul
     testbed.check_untouched(&testbed.before()?)
 }
 
+/// The old version can't have both in one network.
+fn add_features(testbed: &mut Testbed) -> Result<StepResult> {
+    let gateway = testbed.lab.add_vlan(1, GREEN, Cidr::new([172, 16, 254, 1].into(), 16))?;
+    for (network, [option, value]) in [(GREEN, ["--gateway", &gateway]), (SHARED, ["--tunnels", "shared"])] {
+        testbed.lab.create_network(network, &[1, 2], &[option, value, "--yes", "--wait", "verified"])?;
+        testbed.add_vms(network, [HostName::new(1, 2), HostName::new(2, 2)])?;
+    }
+    testbed.probe_only(ProbePlan::new().all_pairs(testbed.lab.vms().chain(testbed.lab.office()), TICK))?;
+    testbed.lab.wait_until_all_steered()?;
+    testbed.lab.wait_until_unwritten(TIMEOUT)?;
+    testbed.check_untouched(&testbed.before()?)
+}
+
 fn find_leaks(testbed: &Testbed, forbidden: &LeakProbe, since: Instant) -> Result<StepResult> {
     let (step, leaks) = (testbed.check_untouched(&testbed.before()?)?, forbidden.since(since));
     let text = format!("{} forbidden packets arrived in {} rounds", leaks.len(), forbidden.rounds());
@@ -132,6 +152,8 @@ fn roll(testbed: &mut Testbed, program: &Path, is_finalizing_refused: bool) -> R
     if program == find_program("asterismd")? {
         testbed.lab.wait_until_steered(BLUE)?;
     }
+    // Each leader announces the VMs behind a gateway.
+    testbed.lab.wait_until_unwritten(TIMEOUT)?;
     testbed.wait_until_calm(&before)?;
     let (_, mut written) = testbed.rows_since(&before, |_| false)?;
     // Each leader makes the bridges of a firewall call itself.
@@ -154,10 +176,12 @@ fn finalize(testbed: &mut Testbed) -> Result<StepResult> {
     testbed.lab.asterctl_ok(&["secrets", "rotate"])?;
     testbed.lab.wait_for_all_replicas(TIMEOUT)?;
     testbed.wait_until_calm(&before)?;
-    // After finalization, the tunnels' own BFD is distinguished from that of guests.
+    // After finalization, the tunnels' own BFD is distinguished from that of guests, and hosts get the
+    // bridge for test packets.
+    let expected = ["bfd_remote_dst_mac", "asterism-paths", "astest-", ": Controller ", ": bridges "];
     let written = testbed.rows_since(&before, |_| false)?.1.into_iter();
     let (needed, others): (Vec<String>, Vec<String>) =
-        written.partition(|change| change.contains("bfd_remote_dst_mac"));
+        written.partition(|change| expected.iter().any(|text| change.contains(text)));
     let step = StepResult::new(&testbed.probes_since(&before)).nothing_lost().no_row_changed(&others);
     Ok(step.rows_needed(needed.len()).note(output.trim_end()))
 }

@@ -89,7 +89,7 @@ install-test: deb ## as root: install, upgrade and purge the packages on new Deb
 	@.ci/setup.sh mmdebstrap systemd-container
 	chaos-tests/releases/install-test.sh $(if $(BUILD),--build) $(if $(README),--readme) $(or $(FROM),bd983e3) $(or $(RELEASES),bookworm trixie)
 
-first-ping-test: deb ## as root: follow README on new Debian systems, from the packages to a ping between two VMs
+first-ping-test: deb ## as root: follow README on new Debian systems, from the packages to a network with a gateway and a firewall
 	@.ci/setup.sh mmdebstrap systemd-container
 	chaos-tests/releases/first-ping.sh $(RELEASE)
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs README's commands on new Debian systems with the packages in target/deb, up to a ping between two VMs. Then a
-# host boots with an empty OVSDB.
+# Runs README's commands on new Debian systems with the packages in target/deb, up to a network over two pools with a
+# gateway and a firewall. Then a host boots with an empty OVSDB.
 #
 #   chaos-tests/releases/first-ping.sh [RELEASE]
 #
@@ -12,7 +12,8 @@ cd "$(dirname "$0")/../.."
 # shellcheck source=chaos-tests/releases/containers.sh
 source chaos-tests/releases/containers.sh
 
-declare -A address=([c1]=10.0.0.1 [c2]=10.0.0.2 [c3]=10.0.0.3 [you]=10.0.0.9 [a]=10.10.1.1 [b]=10.10.1.2) supervisor=()
+declare -A address=([c1]=10.0.0.1 [c2]=10.0.0.2 [c3]=10.0.0.3 [you]=10.0.0.9 [a]=10.10.1.1 [b]=10.10.1.2
+    [site]=10.0.0.8) supervisor=()
 # The prefix of this run's network namespaces.
 net=first-ping-$$
 
@@ -27,11 +28,11 @@ main() {
     ip -n $net-a link add storage up type veth peer storage netns $net-b
     for name in c1 c2 c3; do on $name 'dpkg --install /srv/*.deb' >/dev/null; done
     on you 'dpkg --install /srv/asterctl*.deb' >/dev/null
-    for name in a b; do
-        on $name 'systemctl unmask --quiet ovsdb-server && systemctl start openvswitch-switch'
-        plug_transport $name
-    done
+    for name in a b site; do on $name 'systemctl unmask --quiet ovsdb-server && systemctl start openvswitch-switch'; done
+    for name in a b; do plug_transport $name; done
+    plug_vlan
     follow_readme
+    check_traffic
     on you 'asterctl check quorum-critical certs hosts'
 
     echo "== host b boots with an empty OVSDB"
@@ -39,9 +40,9 @@ main() {
     rm "$scratch/b/var/lib/openvswitch/conf.db"
     boot b
     # The boot has waited for the bridge.
-    on b 'ovs-vsctl add-port ast1 vm0'
+    on b 'ovs-vsctl add-port ast1 vm0 -- set Interface vm0 external_ids:attached-mac=\"52:54:00:00:00:02\"'
     plug_transport b
-    on vm 'ping -c 1 -w 60 192.168.7.2'
+    on db 'ping -c 1 -w 60 192.168.7.254'
     echo "== passed in $SECONDS s"
 }
 
@@ -67,6 +68,8 @@ create_machine() {
         ip -n "$net-$1" link add vm0 up mtu 1446 type veth \
             peer eth0 address "52:54:00:00:00:0${address[$1]##*.}" mtu 1446 netns "$net-vm-$1"
         ip -n "$net-vm-$1" -batch - <<<"link set eth0 up"$'\n'"address add 192.168.7.${address[$1]##*.}/24 dev eth0"
+        # The userspace datapath does not complete checksums.
+        ip netns exec "$net-vm-$1" ethtool --offload eth0 tx off >/dev/null
     fi
     boot "$1"
 }
@@ -77,6 +80,17 @@ plug_transport() {
         ip link set storage up arp off && ip link set phy up && ip address replace 10.20.1.${address[$1]##*.}/24 dev phy"
 }
 
+# Host a has a NIC to a switch of the site, which itself has an address in VLAN 120.
+plug_vlan() {
+    local name
+    ip -n $net-a link add office up type veth peer office netns $net-site
+    for name in a site; do
+        on $name 'ip link set office up arp off
+            ovs-vsctl add-br br1 -- set Bridge br1 datapath_type=netdev -- add-port br1 office'
+    done
+    on site 'ovs-vsctl set Port br1 tag=120 && ip link set br1 up && ip address add 192.168.7.254/24 dev br1'
+}
+
 follow_readme() {
     local prompt command count=0
     while read -r prompt command; do
@@ -85,18 +99,38 @@ follow_readme() {
             # `asterismd init` has printed these commands, in the same order.
             *:...) command=$(grep ' join ' "$scratch/output" | sed -n "${count}p" | grep -F "${command%...}") ;;
             "asterctl host add "*) command+=" --datapath netdev" ;;
+            # Without a terminal, nobody can confirm.
+            *" --gateway "* | *" --mode enforce "*) command+=" --yes" ;;
         esac
         on "${prompt%?}" "$command" | tee --append "$scratch/output"
         count=$((count + 1))
     done < <(grep -E '^[a-z0-9]+[#$] ' README.md | sed 's/  *# .*//')
-    grep -q '3 received' "$scratch/output" || fail "README's commands do not end with a ping"
+    grep -q '3 received' "$scratch/output" || fail "README's commands lead to no ping"
     echo "== $count commands"
+}
+
+check_traffic() {
+    on db 'ping -c 1 -w 5 192.168.7.254' >/dev/null || fail "db does not reach the VLAN"
+    ! answers site 192.168.7.2/5432 || fail "the VLAN passes the firewall"
+    answers web 192.168.7.2/5432 || fail "the rule does not let web reach db"
+    ! answers web 192.168.7.2/22 || fail "web reaches another port of db"
+    ! answers db 192.168.7.1/5432 || fail "db reaches web"
+    echo "== the gateway works, and the firewall passes only what its rules allow"
+}
+
+# answers SYSTEM ADDRESS/PORT: nothing listens there, so the answer is a reset.
+answers() {
+    [[ $(on "$1" "timeout 3 bash -c '</dev/tcp/$2'" 2>&1) = *"Connection refused"* ]]
 }
 
 # on SYSTEM COMMANDS
 on() {
-    local enter=(ip netns exec "$net-vm-a")
-    [ "$1" = vm ] || enter=(nsenter --all --target "$(init_of "$1")")
+    local enter
+    case $1 in
+        web) enter=(ip netns exec "$net-vm-a") ;;
+        db) enter=(ip netns exec "$net-vm-b") ;;
+        *) enter=(nsenter --all --target "$(init_of "$1")") ;;
+    esac
     "${enter[@]}" env -i HOME=/root PATH=/usr/sbin:/usr/bin bash -eo pipefail -c "$2" </dev/null
 }
 

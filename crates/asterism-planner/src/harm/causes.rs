@@ -5,7 +5,7 @@
 //! | in a pool that is unreachable, or on a link between pools that are apart | that pool or link |
 //! | on a failed host, or on a tunnel to one | that host |
 //! | of a host whose uplinks have all failed | the first uplink |
-//! | of a star or gateway that lacks a host | a failed host of its pool that is not in maintenance |
+//! | of a star or gateway that lacks a host | a failed host of its pool that maintenance does not excuse |
 //! | of a tunnel whose end is cut off | that end |
 //! | that an older network has at the same place | that problem |
 
@@ -16,9 +16,10 @@ use asterism_model::{
     problem::{Harm, Kind},
 };
 
+use super::is_excused;
 use crate::{
     Targets,
-    verify::{Problem, Severity},
+    verify::{Problem, Severity, View},
 };
 
 /// The failures of a whole host. Each explains those after it.
@@ -54,10 +55,11 @@ type Index = usize;
 /// The first cause of each effect.
 pub(super) fn find(
     state: &NetworkState,
+    view: View<'_>,
     targets: &Targets<'_>,
     problems: &[Problem],
 ) -> BTreeMap<Index, Index> {
-    let finder = Finder::new(state, targets, problems);
+    let finder = Finder::new(state, view, targets, problems);
     let direct = (0..problems.len()).filter_map(|at| Some((at, finder.cause_of(at)?)));
     let mut causes = BTreeMap::from_iter(direct.filter(|(effect, cause)| effect != cause));
     add_repetitions(problems, &mut causes);
@@ -83,6 +85,7 @@ fn add_repetitions(problems: &[Problem], causes: &mut BTreeMap<Index, Index>) {
 
 struct Finder<'a> {
     state: &'a NetworkState,
+    view: View<'a>,
     targets: &'a Targets<'a>,
     problems: &'a [Problem],
     /// Unreachable pools, and pairs of pools that are apart.
@@ -92,7 +95,12 @@ struct Finder<'a> {
 }
 
 impl<'a> Finder<'a> {
-    fn new(state: &'a NetworkState, targets: &'a Targets<'a>, problems: &'a [Problem]) -> Self {
+    fn new(
+        state: &'a NetworkState,
+        view: View<'a>,
+        targets: &'a Targets<'a>,
+        problems: &'a [Problem],
+    ) -> Self {
         let of_kind =
             |kind| problems.iter().zip(0..).filter(move |(it, _)| it.kind == kind && it.harm > Harm::None);
         let of_pools = of_kind(Kind::PoolUnreachable).chain(of_kind(Kind::PoolsApart));
@@ -107,7 +115,7 @@ impl<'a> Finder<'a> {
         }
         let cut_off =
             of_kind(Kind::CutOff).filter_map(|(it, at)| Some((it.network.zip(it.host)?, at))).collect();
-        Self { state, targets, problems, of_pools, failed, cut_off }
+        Self { state, view, targets, problems, of_pools, failed, cut_off }
     }
 
     /// It may be the problem itself.
@@ -152,7 +160,9 @@ impl<'a> Finder<'a> {
     /// Redundancy that maintenance takes away has its own alarm, since the maintenance has none.
     fn cause_in_pool(&self, problem: &Problem) -> Option<Index> {
         let network = self.state.networks().get(&problem.network?)?;
-        let candidates = |pool| self.state.hosts_of(pool).filter(|host| host.is_eligible());
+        let candidates = |pool| {
+            self.state.hosts_of(pool).filter(|host| host.is_participant() && !is_excused(self.view, host))
+        };
         let has_failed = |pool: &PoolId| candidates(*pool).all(|host| self.failed.contains_key(&host.id));
         let gateway = self.state.gateway_of(network).filter(|_| problem.kind == Kind::Gateway);
         let pool = problem.pool.or(gateway.map(|(pool, _)| pool).filter(has_failed))?;

@@ -8,7 +8,7 @@ mod causes;
 mod victims;
 
 use asterism_model::{
-    HostId, NetworkId, NetworkState,
+    Host, HostId, NetworkId, NetworkState,
     problem::{Harm, Kind, Object},
 };
 
@@ -43,7 +43,7 @@ pub fn assess<'a>(state: &'a NetworkState, view: View<'a>, problems: Vec<Problem
         return Vec::new();
     }
     let targets = Targets::of(state);
-    let causes = causes::find(state, &targets, &problems);
+    let causes = causes::find(state, view, &targets, &problems);
     let mut victims = Victims::new(state, view, &targets);
     let mut all = Vec::from_iter(problems.into_iter().map(|problem| {
         let dependents = victims.of(&problem);
@@ -64,9 +64,7 @@ fn assess_alone<'a>(
     mut problem: Problem,
     Dependents { hosts, vms, is_incomplete, has_center }: Dependents<'a>,
 ) -> Assessed<'a> {
-    let is_expected = |host: &HostId| {
-        state.hosts().get(host).is_some_and(|host| host.is_in_maintenance()) || is_returning(view, *host)
-    };
+    let is_expected = |host: &HostId| state.hosts().get(host).is_some_and(|host| is_excused(view, host));
     let spares_vms = vms.is_empty() && !is_incomplete && !problem.kind.breaks_isolation();
     let is_maintenance = spares_vms
         && problem.severity <= Severity::Degraded
@@ -81,6 +79,11 @@ fn assess_alone<'a>(
     let (vms, vms_at_risk) = if is_affected { (vms, Vec::new()) } else { (Vec::new(), vms) };
     let (id, has_unknown_vms) = (alarm_id(state, &problem), is_incomplete && problem.harm == Harm::Loss);
     Assessed { problem, id, cause: None, vms, vms_at_risk, has_unknown_vms, is_maintenance }
+}
+
+/// A pool enables a host that has booted before its switch answers. So that time is maintenance too.
+fn is_excused(view: View<'_>, host: &Host) -> bool {
+    host.is_in_maintenance() || is_returning(view, host.id)
 }
 
 fn is_returning(view: View<'_>, host: HostId) -> bool {

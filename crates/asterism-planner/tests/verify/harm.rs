@@ -3,7 +3,10 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use asterism_model::{ObservedGuest, Operation, Timestamp, alarms::AlarmReport, problem::Harm};
-use asterism_planner::harm::{absences, assess};
+use asterism_planner::{
+    evidence::PoolService,
+    harm::{absences, assess},
+};
 
 use super::*;
 
@@ -43,15 +46,17 @@ fn wait(world: &mut World, ms: u64) {
 }
 
 fn alarms(world: &World) -> Vec<String> {
-    with_view(world, |view| {
-        let all = assess(world.state(), view, verify(world.state(), view, None).problems);
-        let roots = all.iter().filter(|it| it.cause.is_none() && it.problem.harm > Harm::None);
-        Vec::from_iter(roots.map(|root| {
-            let family = all.iter().filter(|it| *it.cause.as_ref().unwrap_or(&it.id) == root.id);
-            let vms = BTreeSet::from_iter(family.flat_map(|it| &it.vms).map(|vm| format!(" {}", vm.port)));
-            format!("{:?} {}{}", root.problem.harm, root.id, String::from_iter(vms))
-        }))
-    })
+    with_view(world, |view| alarms_in(world, view))
+}
+
+fn alarms_in(world: &World, view: View<'_>) -> Vec<String> {
+    let all = assess(world.state(), view, verify(world.state(), view, None).problems);
+    let roots = all.iter().filter(|it| it.cause.is_none() && it.problem.harm > Harm::None);
+    Vec::from_iter(roots.map(|root| {
+        let family = all.iter().filter(|it| *it.cause.as_ref().unwrap_or(&it.id) == root.id);
+        let vms = BTreeSet::from_iter(family.flat_map(|it| &it.vms).map(|vm| format!(" {}", vm.port)));
+        format!("{:?} {}{}", root.problem.harm, root.id, String::from_iter(vms))
+    }))
 }
 
 fn after(world: &mut World, change: impl FnOnce(&mut World)) -> Vec<String> {
@@ -122,6 +127,22 @@ fn maintenance_excuses_neither_harm_nor_missing_redundancy() {
         ["Loss unreachable:host/q/f h6", no_standby]
     );
     assert_eq!(after(&mut world, |it| start_vm(it, D, "h6")), [no_standby]);
+}
+
+#[test]
+fn a_host_that_its_pool_has_just_enabled_is_not_blamed_for_the_missing_standby() {
+    let mut world = site(1, "resilience=dual");
+    after(&mut world, |it| drop(it.operate("disable q/f")));
+    after(&mut world, |it| it.set_alive(FAR[1], false));
+    after(&mut world, |it| start_vm(it, D, "h6"));
+    assert_eq!(after(&mut world, |it| drop(it.operate("enable q/f"))), ["Risk unreachable:host/q/f"]);
+
+    let while_returning = with_view(&world, |view| {
+        let mut lanes = view.lanes.to_vec();
+        lanes.last_mut().unwrap().pool_service = PoolService::ReturnedAt(view.now);
+        alarms_in(&world, View { lanes: &lanes, ..view })
+    });
+    assert_eq!(while_returning, ["Risk no_standby:network/1"]);
 }
 
 #[test]

@@ -39,6 +39,7 @@ mod testing;
 pub mod tick;
 pub mod timing;
 pub mod unseen;
+pub mod urgency;
 pub mod verify;
 pub mod vms;
 pub mod vni;

@@ -18,7 +18,6 @@ mod pulse;
 mod record;
 mod seen;
 mod threads;
-mod urgency;
 mod view;
 mod vms;
 
@@ -26,7 +25,7 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use asterism_model::{Effect, NodeId, Operation, Reply, Stamp};
 use asterism_ovsdb::{Admission, SessionConfig};
-use asterism_planner::{Action, Event, Reconciler, Settings, Tick, drift::lines};
+use asterism_planner::{Action, Event, Reconciler, Settings, Tick, drift::lines, urgency};
 use asterism_raft::{Applied, Replica};
 use asterism_recording::{Header, describe};
 use tokio::{

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use asterism_model::{NetworkState, PoolId};
-use asterism_planner::Event;
+
+use crate::Event;
 
 /// Those with a host that does not answer, which may be a center, and those of networks that have changed
 /// after the `known` revision.

@@ -59,7 +59,7 @@ test!(a_member_shows_the_shared_topology_and_lists_name_few_others, |setup| {
     assert_eq!(json!([listed["root"], listed["mtu"], listed["sharing"]["others"]]), json!(["p1/a", 1446, 6]));
     assert_eq!(listed["sharing"]["shared_with"], json!(["n1", "n3", "n4", "n5", "n6"]));
     assert!(!setup.ok("network list").contains("VLAN"), "the tag is no VLAN of the site");
-    assert_has(&setup.ok("network show n2"), "shared with n1, n3, n4, n5, n6, n7; VLAN 2");
+    assert_has(&setup.ok("network show n2"), "shared with n1, n3, n4, n5, n6, n7; VLAN 2 inside the tunnels");
     for format in ["", "-o dot", "-o svg"] {
         assert_has(
             &setup.ok(&format!("topology n2 {format}")),

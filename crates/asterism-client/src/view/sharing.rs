@@ -6,12 +6,12 @@ use asterism_model::Listing;
 generated!("sharing");
 
 impl SharingView {
-    /// `shared with green, red; VLAN 3`
+    /// `shared with green, red; VLAN 3 inside the tunnels`
     pub fn text(&self) -> String {
         let more = (self.others as usize).saturating_sub(self.shared_with.len());
         let others = Listing { shown: self.shared_with.iter().collect(), more };
         let others = if others.is_empty() { "no other network yet".into() } else { others.to_string() };
-        format!("shared with {others}; VLAN {}", self.vlan)
+        format!("shared with {others}; VLAN {} inside the tunnels", self.vlan)
     }
 }
 

@@ -147,7 +147,7 @@ check() {
     grep -oE '[0-9]+ tests? run: [0-9]+ passed' "$log" >>"$logs/results" || true
     if [ $status -ne 0 ]; then
         echo "== FAILED: $title"
-        grep -A 1 --no-group-separator -e ' panicked at ' -e '^✖ ' "$log" | cut -c -300 || true
+        grep -A 6 --no-group-separator -e ' panicked at ' -e '^✖ ' "$log" | cut -c -300 || true
     fi >>"$logs/failed"
 }
 

@@ -1,10 +1,10 @@
 //! Checks a request against what hosts and pools show. The model has checked it against the state.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
-    Gateway, HostId, HostRef, Name, NetworkState, ObservedHost, PoolId, PoolInventory, PrivateNetwork,
-    Refusal,
+    Gateway, Host, HostId, HostRef, Name, NetworkId, NetworkState, ObservedHost, PoolId, PoolInventory,
+    PrivateNetwork, Refusal,
 };
 
 use super::{
@@ -37,6 +37,24 @@ pub fn check_move(
         }
     }
     Ok(())
+}
+
+/// The members of a trunk whose VLAN is only on hosts that can't be its root, since they lack another one.
+pub fn out_of_reach(state: &NetworkState, evidence: &Evidence, trunk: NetworkId) -> BTreeSet<NetworkId> {
+    let Some((pool, _)) = state.network_or_trunk(trunk).and_then(|it| state.gateway_of(it)) else {
+        return BTreeSet::new();
+    };
+    let served_by = |host: &Host| {
+        let served = state.gateways_over(trunk).filter(|(network, gateway)| {
+            examine(state, *network, gateway, host, evidence).is_some_and(|found| found.is_ok())
+        });
+        (host.id, BTreeSet::from_iter(served.map(|(network, _)| network)))
+    };
+    let served = BTreeMap::from_iter(state.hosts_of(pool).map(served_by));
+    let of_root = state.topologies().get(&trunk).and_then(|it| served.get(&it.root()?));
+    let candidates = served.values().filter(|it| of_root.is_none_or(|of_root| it.is_superset(of_root)));
+    let Some(best) = candidates.max_by_key(|it| it.len()) else { return BTreeSet::new() };
+    served.values().flat_map(|it| it.difference(best)).copied().collect()
 }
 
 /// Decides about new gateways.

@@ -8,7 +8,7 @@ mod proof;
 use asterism_model::{Gateway, Host, HostId, NetworkId, NetworkState, PrivateNetwork, Shape, Topology};
 
 use crate::{Evidence, links::Fabric};
-pub use admission::{Admission, check_move};
+pub use admission::{Admission, check_move, out_of_reach};
 pub use binding::Source;
 pub(crate) use binding::missing_bindings;
 pub use place::{Obstacle, Vlan};

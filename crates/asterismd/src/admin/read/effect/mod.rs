@@ -1,6 +1,7 @@
 //! The effect of a change on VMs, for commands, files and HTTP alike.
 
 mod firewall;
+mod gateways;
 mod moves;
 mod offload;
 mod paths;
@@ -56,6 +57,7 @@ impl Reader {
             effect.warnings.extend(slowdown::warning(state, next, plan));
             effect.warnings.extend(paths::kept_roles(state, next, plan));
             effect.warnings.extend(undo::left_open(state, next, &leading.lanes));
+            gateways::add_warnings(state, next, &leading.evidence, &mut effect);
             let losses = path_losses(state, next, &leading.evidence, &self.timeouts);
             if !losses.is_empty() {
                 indirect = paths::impacts(index.insert(Index::of(state, leading)), next, &losses);

@@ -1,8 +1,8 @@
 //! What a gateway adds to the choices: directed keys, and a root and a standby that have its VLAN.
 //!
-//! Gateways on shared tunnels have one root. A host is better for them only if it lacks fewer VLANs.
+//! Gateways on shared tunnels have one root. It gives up no working gateway to gain others.
 
-use std::{cmp::Ordering, collections::BTreeSet};
+use std::collections::BTreeSet;
 
 use asterism_model::{Cause, DirectedKeys, HostId, NetworkId, NextCenter, PoolId, Star, Vni};
 
@@ -39,45 +39,49 @@ impl Succession<'_> {
         self.election.gateway_pool.or(self.network.preferred_pool)
     }
 
-    /// Why `host` lacks a VLAN of `other`, if it lacks more VLANs than `other` does.
+    /// Why `host` lacks a VLAN of `other`, if `other` has all VLANs of `host`.
     pub(super) fn vlan_deficit(&self, host: HostId, other: HostId) -> Option<Obstacle> {
-        self.compare_vlans(host, other).filter(|(order, _)| order.is_gt()).map(|(_, obstacle)| obstacle)
+        self.vlan_loss(host, other).filter(|_| self.vlan_loss(other, host).is_none())
     }
 
-    /// Why a move would take a gateway down, unless it brings more of them up.
-    pub(super) fn vlan_loss(&self, successor: HostId, center: HostId) -> Option<Obstacle> {
-        self.compare_vlans(successor, center).filter(|(order, _)| order.is_ge()).map(|(_, obstacle)| obstacle)
-    }
-
-    /// Compares how many VLANs both lack, and says why `host` lacks one of `other`. `None` if it has all.
-    fn compare_vlans(&self, host: HostId, other: HostId) -> Option<(Ordering, Obstacle)> {
+    /// Why `host` lacks a VLAN of `other`.
+    pub(super) fn vlan_loss(&self, host: HostId, other: HostId) -> Option<Obstacle> {
         self.election.gateway_pool?;
         let is_plugged_by_pool = self.host(host)?.xapi.is_some();
-        let [mut own, others] = [host, other]
+        let [own, others] = [host, other]
             .map(|host| self.host(host).map(|host| self.election.vlans(host)).unwrap_or_default());
+        // If probes fail there and none passes, its port has probably lost the VLANs without probes too.
+        if others.values().any(|found| matches!(found, Err(Obstacle::Silent { .. })))
+            && others.values().all(|found| *found != Ok(Proof::Proven))
+        {
+            return None;
+        }
         let serves_any = own.values().any(Result::is_ok);
-        let other_lacks = |network: &NetworkId| others.get(network).is_some_and(Result::is_err);
-        own.retain(|network, found| match found {
-            Ok(_) => false,
-            Err(_) if other_lacks(network) => true,
+        let is_loss = |network: NetworkId, obstacle: &Obstacle| match obstacle {
+            _ if others.get(&network).is_some_and(Result::is_err) => false,
             // Probes count only if both have them.
-            Err(Obstacle::Silent { .. }) => self.topology.probers.contains(&other),
+            Obstacle::Silent { .. } => self.topology.probers.contains(&other),
             // A pool plugs a new VLAN host by host, which must not move the gateways that work.
-            Err(Obstacle::NoBridge { .. }) if is_plugged_by_pool && serves_any => {
-                others.get(network) == Some(&Ok(Proof::Proven))
+            Obstacle::NoBridge { .. } if is_plugged_by_pool && serves_any => {
+                others.get(&network) == Some(&Ok(Proof::Proven))
             }
-            Err(_) => true,
-        });
-        let order = own.len().cmp(&others.keys().filter(|network| other_lacks(network)).count());
-        let (_, found) = own.into_iter().find(|(network, _)| !other_lacks(network))?;
-        Some((order, found.err()?))
+            _ => true,
+        };
+        own.into_iter().find_map(|(network, found)| found.err().filter(|it| is_loss(network, it)))
+    }
+
+    /// The best host, apart from `except`, that has all VLANs of `model`.
+    pub(super) fn best_with_vlans_of(&self, pool: PoolId, model: HostId, except: HostId) -> Option<HostId> {
+        let mut hosts = self.members.of_star(self.network, pool).to_vec();
+        hosts.retain(|host| self.vlan_loss(host.id, model).is_none());
+        self.election.best(&hosts, Some(except))
     }
 
     /// The host that should replace a center without the VLAN.
     pub(super) fn center_with_vlan(&self, pool: PoolId, star: &Star) -> Option<NextCenter> {
         let center = star.center.holder;
         self.election.vlan_obstacle(self.host(center)?)?;
-        let best = self.election.best(self.members.of_star(self.network, pool), Some(center));
+        let best = self.best_with_vlans_of(pool, center, center);
         let is_better =
             |host: &HostId| self.is_electable(*host) && self.vlan_deficit(center, *host).is_some();
         let host =
@@ -85,11 +89,13 @@ impl Succession<'_> {
         Some(NextCenter { host, cause: Cause::CutOff })
     }
 
-    /// The host that should replace a standby without the VLAN.
+    /// The host that should replace a standby without the VLAN. The center's VLANs count first.
     pub(super) fn standby_with_vlan(&self, pool: PoolId, star: &Star) -> Option<HostId> {
-        let standby = star.standby?;
+        let (center, standby) = (star.center.holder, star.standby?);
         self.election.vlan_obstacle(self.host(standby)?)?;
-        let best = self.election.best(self.members.of_star(self.network, pool), Some(star.center.holder))?;
-        self.vlan_deficit(standby, best).map(|_| best)
+        self.vlan_loss(standby, center)
+            .and_then(|_| self.best_with_vlans_of(pool, center, center))
+            .or_else(|| self.best_with_vlans_of(pool, standby, center))
+            .filter(|best| self.vlan_loss(standby, *best).is_some())
     }
 }

@@ -95,7 +95,7 @@ impl Succession<'_> {
 
     /// A host to replace a sick one: `first` if it is well, else the best one but `except`.
     fn well_host(&self, pool: PoolId, sick: HostId, first: Option<HostId>, except: HostId) -> Option<HostId> {
-        let best = self.election.best(self.members.of_star(self.network, pool), Some(except));
+        let best = self.best_with_vlans_of(pool, sick, except);
         first
             .into_iter()
             .chain(best)

@@ -212,7 +212,7 @@ impl Succession<'_> {
             let hosts = self.members.of_star(self.network, pool);
             let able = [
                 star.standby.filter(|host| self.is_electable(*host)),
-                self.election.best(hosts, Some(center)),
+                self.best_with_vlans_of(pool, center, center),
             ];
             let with_vlan = able.into_iter().flatten().filter(|host| self.vlan_loss(*host, center).is_none());
             if let Some(host) = with_vlan.min_by_key(|host| self.election.health(*host)) {
@@ -220,7 +220,7 @@ impl Succession<'_> {
                     return Some(NextCenter { host, cause: Cause::Disabled });
                 }
                 standing = Some(Err("drained, but all other available hosts are sick".into()));
-            } else if able != [None; 2] {
+            } else if self.election.best(hosts, Some(center)).is_some() {
                 standing = Some(Err("drained, but the last available host with the gateway's VLAN".into()));
             }
         } else if let Some(relief) = self.relieve_center(pool, star) {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use asterism_model::{Qinq, RowUuid, SiteBridge, SiteInterface, Topology};
+use asterism_planner::gateway::out_of_reach;
 
 use super::*;
 
@@ -277,18 +278,52 @@ fn ports_reach_another_bridge_only_after_the_switch_has_removed_them() {
 
 /// The networks `n1` to `n3` share tunnels, and have the VLANs 1 to 3.
 fn shared() -> World {
-    let mut world =
-        started(World::of("level 6\npool p\nhost p/h1 10.0.0.1\nhost p/h2 10.0.0.2\nhost p/h3 10.0.0.3"));
-    for host in [A, B, C] {
+    let world = shared_on(&[&[], &[], &[]]);
+    assert_eq!((root(&world), problems(&world)), (A, String::new()));
+    world
+}
+
+/// The same on hosts whose NICs carry these VLANs. An empty list means all.
+fn shared_on(vlans: &[&[u16]]) -> World {
+    let hosts = String::from_iter((1..=vlans.len()).map(|it| format!("\nhost p/h{it} 10.0.0.{it}")));
+    let mut world = started(World::of(&format!("level 6\npool p{hosts}")));
+    for (host, tags) in (1..).map(HostId).zip(vlans) {
         world.hosts.get_mut(&host).unwrap().edit(|rows| rows.qinq = Qinq::TwoTags);
-        world.changed(host);
+        edit_site(&mut world, host, |site| site.nics[0].vlans = tags.iter().copied().collect());
     }
+    world.settle();
     for tag in 1..=3 {
         world.operate(&format!("network n{tag} p resilience=dual tunnels=shared gateway=p:site:{tag}"));
         world.settle();
     }
-    assert_eq!((root(&world), problems(&world)), (A, String::new()));
     world
+}
+
+#[test]
+fn new_gateways_on_other_hosts_take_neither_the_root_nor_the_standby_of_one_that_works() {
+    let vlans: [&[u16]; 5] = [&[1], &[2, 3], &[1], &[1], &[2, 3]];
+    for hosts in [4, 5] {
+        let mut world = shared_on(&vlans[..hosts]);
+        let roles = |world: &World| (root(world), topology(world).stars.values().next().unwrap().standby);
+        assert_eq!(roles(&world), (A, Some(C)));
+        let trunk = world.state().owner_id(NETWORK);
+        let down = with_view(&world, |view| out_of_reach(world.state(), view.evidence, trunk));
+        assert_eq!(down, [NetworkId(2), NetworkId(3)].into());
+        world.operate("disable p/h1");
+        world.settle();
+        assert_eq!(roles(&world), (C, Some(HostId(4))));
+    }
+}
+
+#[test]
+fn a_vlan_that_only_the_root_has_does_not_keep_the_others_at_its_blocked_port() {
+    let mut world = shared_on(&[&[1, 2, 3], &[1, 2], &[1, 2]]);
+    world.set_vlan_blocked(A, true);
+    run(&mut world, 600);
+    assert_eq!(root(&world), B);
+    world.set_vlan_blocked(A, false);
+    world.settle();
+    assert_eq!(root(&world), A);
 }
 
 #[test]

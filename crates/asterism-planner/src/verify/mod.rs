@@ -25,7 +25,7 @@ use flapping::detection_time;
 pub use full_size::unproven_mtu;
 pub use pending::pending;
 pub use problem::{Place, Problem, Severity, Verification};
-pub use shared::{guest_tags_note, is_detached};
+pub use shared::{exposing_ports, guest_tags_note, is_detached};
 pub use slowed::slowed_failover;
 
 /// The leader's view, and its time.

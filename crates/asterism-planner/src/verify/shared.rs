@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use asterism_model::{
-    Host, HostId, Listing, NetworkId, NetworkState, ObservedBridge, ObservedHost, PrivateNetwork, trunk::Qinq,
+    Host, HostId, Listing, NetworkId, NetworkState, ObservedBridge, ObservedHost, PrivateNetwork,
+    gateway_bridge::gateway_bridge_name, trunk::Qinq,
 };
 
 use super::{
@@ -23,6 +24,21 @@ pub fn is_detached(picture: &ObservedHost, network: &PrivateNetwork) -> bool {
 
 fn is_linked(picture: &ObservedHost, member: NetworkId, trunk: NetworkId) -> bool {
     picture.trunk_links.get(&member).is_some_and(|link| link.trunk == Some(trunk))
+}
+
+/// The bridge of a trunk and its gateway bridge, if they have foreign ports: the name, and how many.
+pub fn exposing_ports(
+    picture: &ObservedHost,
+    bridge: &ObservedBridge,
+) -> impl Iterator<Item = (String, usize)> {
+    let of_gateways = bridge.network.and_then(|trunk| {
+        let shown = picture.trunk_gateways.get(&trunk)?.bridge.as_ref()?;
+        Some((gateway_bridge_name(trunk), shown.foreign_ports))
+    });
+    [(bridge.name.clone(), bridge.foreign_ports)]
+        .into_iter()
+        .chain(of_gateways)
+        .filter(|(_, count)| *count > 0)
 }
 
 /// The text and the remedy for those of these hosts that lack `vlan-limit=2`.
@@ -82,13 +98,15 @@ impl Inspector<'_> {
         place: Place,
     ) {
         let Some(id) = bridge.network else { return };
-        if let Some(members) = self.checked.trunks.get(&id).filter(|_| bridge.foreign_ports > 0) {
-            let (names, name) = (self.checked.label(members.trunk), &bridge.name);
+        if let Some(members) = self.checked.trunks.get(&id)
+            && let Some((name, _)) = exposing_ports(picture, bridge).next()
+        {
+            let names = self.checked.label(members.trunk);
             let text = format!(
                 "network {names}: not isolated on {label}: a port that is not Asterism's is on bridge {name} of \
                 the shared tunnels, and can reach all networks in them"
             );
-            self.report_with(Severity::Broken, Kind::Exposed, place, text, move_port(name));
+            self.report_with(Severity::Broken, Kind::Exposed, place, text, move_port(&name));
         }
         let tagged = Vec::from_iter(bridge.settings.tagged.iter().map(String::as_str));
         if !tagged.is_empty() && picture.qinq == Qinq::OneTag && self.state.owner_id(id) != id {

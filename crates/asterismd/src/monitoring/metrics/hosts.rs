@@ -1,6 +1,9 @@
 //! Metrics of each host: session, writes, tunnels and BFD load.
 
-use asterism_planner::{LaneStatus, Phase, Targets, verify::is_detached};
+use asterism_planner::{
+    LaneStatus, Phase, Targets,
+    verify::{exposing_ports, is_detached},
+};
 
 use super::{Counters, Sheet};
 use crate::leader::LeadingView;
@@ -67,9 +70,13 @@ pub(super) fn fill(
     let help =
         "On the leader: foreign ports on a host's bridges of shared tunnels; anything but 0 is an alarm";
     seen("asterism_host_exposing_ports", help, &|lane| {
-        let bridges = leading?.evidence.pictures.get(&lane.host)?.bridges.values();
-        let shared = bridges.filter(|it| it.network.is_some_and(|id| state.trunks().contains_key(&id)));
-        Some(shared.map(|bridge| bridge.foreign_ports).sum::<usize>() as f64)
+        let picture = leading?.evidence.pictures.get(&lane.host)?;
+        let shared = picture
+            .bridges
+            .values()
+            .filter(|it| it.network.is_some_and(|id| state.trunks().contains_key(&id)));
+        Some(shared.flat_map(|bridge| exposing_ports(picture, bridge)).map(|(_, count)| count).sum::<usize>()
+            as f64)
     });
     seen("asterism_host_tunnels", "On the leader: Asterism's tunnels on a connected host", &|lane| {
         lane.evidence.answers().then(|| lane.tunnels.all().len() as f64)

@@ -47,7 +47,7 @@ pub fn add(lanes: &Lanes, view: View<'_>, job: &Job, found: &mut Difference) -> 
         Job::Beacon { host, network: member, mac } => {
             // The VM may have another path by now, or be on the VLAN itself.
             let is_below = exit(lanes, network, *host) == Some(found.diff.host)
-                && addresses(lanes, *member, *host).any(|address| address == mac);
+                && addresses(lanes, *host, |it| it == *member).any(|(_, address)| address == mac);
             record(is_below && beacons::start(view, *member, mac, &mut found.diff), network, found)
         }
     }

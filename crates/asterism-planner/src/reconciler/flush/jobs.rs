@@ -71,10 +71,8 @@ pub fn of(state: &NetworkState, lanes: &Lanes, Trigger { network, cause }: Trigg
             let hosts = behind_gateway(state, network).into_iter();
             let exits = hosts.filter_map(|host| Some((host, exit(lanes, network, host)?)));
             let beacons = |(host, exit)| {
-                state.gateways_over(network).flat_map(move |(network, _)| {
-                    addresses(lanes, network, host)
-                        .map(move |mac| (exit, Job::Beacon { host, network, mac: mac.clone() }))
-                })
+                addresses(lanes, host, move |member| state.owner_id(member) == network)
+                    .map(move |(network, mac)| (exit, Job::Beacon { host, network, mac: mac.clone() }))
             };
             exits.flat_map(beacons).collect()
         }
@@ -113,14 +111,16 @@ pub fn exit(lanes: &Lanes, network: NetworkId, mut host: HostId) -> Option<HostI
     None
 }
 
-/// The MAC addresses of a host's VMs whose frames can reach the VLAN.
-pub fn addresses(lanes: &Lanes, network: NetworkId, host: HostId) -> impl Iterator<Item = &String> {
-    let mut bridges = lanes.picture(host).into_iter().flat_map(|picture| picture.bridges.values());
-    let guests = bridges
-        .find(|bridge| bridge.network == Some(network))
-        .into_iter()
-        .flat_map(|bridge| bridge.guests.values());
-    let connected =
-        guests.filter(|guest| guest.vlan.is_none() && !guest.is_protected && guest.error.is_none());
-    connected.map(|guest| &guest.mac).filter(|mac| !mac.is_empty())
+/// The networks and MAC addresses of a host's VMs whose frames can reach a VLAN.
+pub fn addresses(
+    lanes: &Lanes,
+    host: HostId,
+    is_wanted: impl Fn(NetworkId) -> bool,
+) -> impl Iterator<Item = (NetworkId, &String)> {
+    let bridges = lanes.picture(host).into_iter().flat_map(|picture| picture.bridges.values());
+    bridges
+        .filter_map(move |bridge| Some((bridge.network.filter(|it| is_wanted(*it))?, bridge)))
+        .flat_map(|(network, bridge)| bridge.guests.values().map(move |guest| (network, guest)))
+        .filter(|(_, it)| it.vlan.is_none() && !it.is_protected && it.error.is_none() && !it.mac.is_empty())
+        .map(|(network, guest)| (network, &guest.mac))
 }

@@ -246,3 +246,10 @@ pub(crate) fn assert_broadcasts_arrive_once(lab: &Lab) -> Result<()> {
     assert_eq!(lab.stray_frames()?, 0);
     Ok(())
 }
+
+/// Cached flows would keep the old limit, so they are purged.
+pub(crate) fn set_vlan_limit(lab: &Lab, host: HostName, limit: u8) -> Result<()> {
+    let script =
+        format!("ovs-vsctl set Open_vSwitch . other_config:vlan-limit={limit}; ovs-appctl revalidator/purge");
+    shell(lab.host(host)?, &script).run("setting vlan-limit").map(drop)
+}

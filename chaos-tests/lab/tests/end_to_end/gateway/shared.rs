@@ -116,11 +116,14 @@ fn a_gateway_converts_in_both_directions_is_repaired_and_leaves_nothing_behind()
             vsctl(&lab, root, edit)?;
             vsctl(&lab, root, &format!("wait-until {repaired}"))?;
         }
-        settle(&lab, &probe)?;
+        vsctl(&lab, root, "add-port asgz0001 stray -- set interface stray type=internal")?;
+        wait_for_output(&lab, "verify", 9, "a port that is not Asterism's is on bridge asgz0001")?;
+        vsctl(&lab, root, "del-port stray")?;
         for limit in [1, 2] {
             for host in lab.host_names() {
-                vsctl(&lab, host, &format!("set Open_vSwitch . other_config:vlan-limit={limit}"))?;
+                stage::set_vlan_limit(&lab, host, limit)?;
             }
+            settle(&lab, &probe)?;
             for vm in lab.vms() {
                 Tool::new("python3").args(["-c", STRAYS]).inside(vm.netns()).run("sending frames")?;
             }
@@ -132,6 +135,7 @@ fn a_gateway_converts_in_both_directions_is_repaired_and_leaves_nothing_behind()
             let vm = lab.vms().find(|vm| vm.spec().network == *network).expect("each network has a VM");
             lab.wait_for_ping(machine.name(), vm.name(), PATIENCE)?;
             lab.ctl(&format!("network update {network} --no-gateway --yes --wait verified"))?;
+            lab.wait_for_revalidation()?;
             assert!(!machine.netns().ping(vm.address().into())?);
         }
         for host in lab.host_names() {
@@ -139,6 +143,22 @@ fn a_gateway_converts_in_both_directions_is_repaired_and_leaves_nothing_behind()
             assert!(!vsctl(&lab, host, "list-ports xenbr2")?.contains("av"));
         }
         Ok(())
+    });
+}
+
+#[test]
+fn the_preview_of_a_conversion_warns_if_no_host_has_all_vlans() {
+    end_to_end!(|| {
+        let mut lab = stage::cluster(1, 2)?;
+        lab.add_vlan(1, BLUE, Cidr::new([192, 168, 7, 254].into(), 24))?;
+        for (host, (tag, tunnels)) in lab.host_names().into_iter().zip([(120, "shared"), (121, "own")]) {
+            vsctl(&lab, host, &format!("set port eth2 trunks={tag}"))?;
+            lab.ctl(&format!(
+                "network create n{tag} --pool p1 --mtu 1400 --tunnels {tunnels} --gateway p1:xenbr2,vlan={tag} --yes"
+            ))?;
+        }
+        let warning = "network/n121: its gateway will be down";
+        wait_for_output(&lab, "network update n121 --tunnels shared --dry-run", 10, warning).map(drop)
     });
 }
 

@@ -32,7 +32,7 @@ fn neither_equal_addresses_nor_tags_of_guests_join_two_networks() {
 
         for limits in [[1, 1, 1], [1, 2, 2], [2, 1, 2], [2, 2, 1], [2, 2, 2]] {
             let hosts = [leaf, center, standby].into_iter().zip(limits);
-            hosts.clone().try_for_each(|(host, limit)| set_limit(&lab, host, limit))?;
+            hosts.clone().try_for_each(|(host, limit)| stage::set_vlan_limit(&lab, host, limit))?;
             assert_apart(&lab, leaf, &Vec::from_iter(hosts.skip(1)))?;
         }
         Ok(())
@@ -77,12 +77,6 @@ fn edited_links_are_restored() {
         }
         Ok(())
     });
-}
-
-fn set_limit(lab: &Lab, host: HostName, limit: u8) -> Result<()> {
-    let script =
-        format!("ovs-vsctl set Open_vSwitch . other_config:vlan-limit={limit}; ovs-appctl revalidator/purge");
-    stage::shell(lab.host(host)?, &script).run("setting vlan-limit").map(drop)
 }
 
 /// Both VMs of a host broadcast with up to two tags, and no VM of the other network may see that. The VMs on

@@ -40,7 +40,7 @@ fn external_an_operator_adds_a_gateway() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
         let gateway = lab.add_vlan(1, "blue", Cidr::new([192, 168, 7, 254].into(), 24))?;
-        lab.ctl("network create blue --pool p1")?;
+        lab.ctl("network create blue --pool p1 --tunnels shared")?;
         let (_server, browser) = sign_in(&lab, "alice", AccessRole::Operator)?;
         go(&browser, "/networks/blue")?;
         activate(&browser, "a.button", "Edit")?;

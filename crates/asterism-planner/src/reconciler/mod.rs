@@ -221,10 +221,10 @@ impl Reconciler {
 
     /// Changes hosts and pools, and reports what has left them.
     fn step(&mut self, now: Tick) {
-        self.ipsec.repairs.step(&mut self.lanes, now);
+        self.ipsec.repairs.step(&self.context, &mut self.lanes, now);
         self.bonds.steering.step(&self.context, &mut self.lanes, now);
         self.step_lanes(now);
-        if self.ipsec.rotation.step(&mut self.lanes, &self.ipsec.repairs, now) {
+        if self.ipsec.rotation.step(&self.context, &mut self.lanes, &self.ipsec.repairs, now) {
             self.step_lanes(now);
         }
         let Self { context, lanes, duplicates, pools, outbox, .. } = self;

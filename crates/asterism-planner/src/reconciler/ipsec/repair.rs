@@ -115,8 +115,8 @@ impl Repairs {
     }
 
     /// Removes the carriers of failed connections, and restores those that were removed long enough ago.
-    pub fn step(&mut self, lanes: &mut Lanes, now: Tick) {
-        let due = self.outages.iter().filter(|(_, outage)| outage.next <= now);
+    pub fn step(&mut self, context: &Context, lanes: &mut Lanes, now: Tick) {
+        let due = self.outages.iter().filter(|(_, outage)| outage.next <= context.heard(now));
         let due: Vec<Connection> = due.map(|(connection, _)| connection.clone()).collect();
         for connection in due {
             let can_be_recreated =

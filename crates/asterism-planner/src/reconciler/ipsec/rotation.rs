@@ -17,7 +17,7 @@ use super::repair::{Connection, Repairs, carrier_of, have_tunnels};
 use crate::{
     Tick,
     reconciler::{
-        base::Wait,
+        base::{Context, Wait},
         hosts::{Lanes, Stale},
     },
     timing,
@@ -79,11 +79,11 @@ impl Rotation {
     }
 
     /// Ends rekeyings and starts those of waiting pairs. Returns whether any started.
-    pub fn step(&mut self, lanes: &mut Lanes, repairs: &Repairs, now: Tick) -> bool {
+    pub fn step(&mut self, context: &Context, lanes: &mut Lanes, repairs: &Repairs, now: Tick) -> bool {
         let mut going = std::mem::take(&mut self.rekeyings);
         going.retain(|pair, rekeying| {
             rekeying.look(repairs.has_failed(pair), now);
-            rekeying.ends() > now
+            rekeying.ends() > context.heard(now)
         });
         let mut busy: BTreeSet<HostId> = going.keys().flatten().copied().collect();
         let mut next = Vec::new();

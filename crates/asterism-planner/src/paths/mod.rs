@@ -197,9 +197,13 @@ impl PathTable {
             }
         }
         for (pair, path) in &mut self.paths {
+            // The wait begins when the leader has read both hosts.
+            if pair.iter().any(|end| !self.hosts.contains_key(&end.host)) {
+                path.asked_at = path.asked_at.map(|_| now);
+            }
             path.asked_at.take_if(|at| *at + timing::PATH_PROOF <= heard);
             let is_ready = pair.iter().all(|end| self.hosts.get(&end.host) == Some(&Readiness::Ready));
-            let is_old = path.history.measured_at().is_some_and(|at| at + timing::PATH_RESULT <= now);
+            let is_old = path.history.measured_at().is_some_and(|at| at + timing::PATH_RESULT <= heard);
             if is_old && (!is_ready || path.is_uncounted || path.is_silent()) {
                 path.history = History::default();
             }

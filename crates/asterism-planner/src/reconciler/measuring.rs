@@ -164,7 +164,7 @@ impl Measuring {
         }
         let learned =
             if table.review(state, now, context.heard(now)) { Learned::Health } else { Learned::Results };
-        self.running.take_if(|round| round.began + context.settings.answer <= now);
+        self.running.take_if(|round| round.began + context.settings.answer <= context.heard(now));
         if self.running.is_none() {
             let is_regular = self.next_regular <= now;
             let round = table.plan_round(state, is_regular, now);

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 use asterism_model::{Operation, path_bridge::TrafficLevel};
 use asterism_planner::{
     harm::assess,
-    paths::{Counted, PathNews, Round},
+    paths::{Counted, PathNews, Round, pair_of},
     timing,
 };
 use asterism_testkit::paths::{
@@ -326,4 +326,23 @@ fn a_sick_center_is_found_although_the_paths_of_a_large_cluster_take_turns() {
     let (all, tested) = (found(&trial.world, None).measured_paths, trial.rounds.last().unwrap().tests.len());
     assert!(all > 256 && tested < all / 2, "{tested} of {all}");
     assert_eq!(trial.sicken(&[1], Loses(50)).run(40).roots(), [1, 2]);
+}
+
+#[test]
+fn a_new_leader_awaits_the_paths_of_a_host_that_it_reads_late() {
+    let (mut trial, late) = (Trial::dual(&[3]), HostId(3));
+    let world = &mut trial.world;
+    world.set_reachable(late, false);
+    world.elect();
+    for _ in 0..30 {
+        world.deliver_all();
+        world.pass(STEP);
+    }
+    world.set_reachable(late, true);
+    world.deliver_all();
+    world.pass(STEP);
+    let leader = world.leaders.len() - 1;
+    [HostId(1), late].into_iter().for_each(|host| world.handle(leader, Event::Paths(PathNews::Called(host))));
+    let pair = pair_of(world.state(), &world.state().networks()[&NETWORK], [HostId(1), late]).unwrap();
+    assert!(world.leader().reconciler.evidence().measured.awaits(&pair));
 }

@@ -85,11 +85,19 @@ impl Timeline {
 struct Case<'a> {
     gap: &'a Gap,
     faults: Vec<Fault>,
+    /// The faults from which the network had not recovered when the gap began, and the later ones.
+    active: Vec<ActiveFault>,
     gateway_pool: Option<u8>,
     has_standbys: bool,
     /// Whether a third host can tell which of two has lost the VLAN.
     has_witness: bool,
     slowed_from_ms: u64,
+}
+
+struct ActiveFault {
+    fault: Fault,
+    /// It depends on all other faults, so it is calculated once.
+    recovered_ms: u64,
 }
 
 impl<'a> Case<'a> {
@@ -111,14 +119,18 @@ impl<'a> Case<'a> {
             }
         }
         let gateway_pool = timeline.gateway_pool.filter(|_| has_main_tunnels);
-        Self {
+        let case = Self {
             gap,
             faults,
+            active: Vec::new(),
             gateway_pool,
             has_standbys: timeline.hosts_per_pool > 1,
             has_witness: timeline.hosts_per_pool > 2,
             slowed_from_ms: timeline.slowed_from_ms,
-        }
+        };
+        let all =
+            case.faults.iter().map(|it| ActiveFault { fault: *it, recovered_ms: case.recovered_at(it) });
+        Self { active: all.filter(|it| gap.from_ms <= it.recovered_ms).collect(), ..case }
     }
 
     fn limit(&self) -> Limit {
@@ -136,9 +148,8 @@ impl<'a> Case<'a> {
         limit
     }
 
-    /// The faults from which the network had not recovered when the gap began, and the later ones.
     fn active(&self) -> impl Iterator<Item = &Fault> {
-        self.faults.iter().filter(|fault| self.gap.from_ms <= self.recovered_at(fault))
+        self.active.iter().map(|it| &it.fault)
     }
 
     /// The limit if this fault is the cause. `None` if it interrupts no traffic.
@@ -233,9 +244,9 @@ impl<'a> Case<'a> {
                 || matches!(other.effect, Effect::Move(host) if is_in_pool(host.pool))
                 || other.effect.unfit_hosts().iter().any(|host| is_in_pool(host.pool))
         };
-        let others = self.faults.iter().filter(|other| *other != failure && other.from_ms <= start);
+        let present = self.active.iter().filter(|it| (it.fault.from_ms..=it.recovered_ms).contains(&start));
         let others: Vec<&Fault> =
-            others.filter(affects_standby).filter(|other| start <= self.recovered_at(other)).collect();
+            present.map(|it| &it.fault).filter(|other| *other != failure).filter(affects_standby).collect();
         let mut earlier = self.faults.iter().filter(|other| other.from_ms <= start);
         let may_be_lossy = self.is_between_pools()
             && self.slowed_from_ms <= start + FAILOVER_MS

@@ -57,17 +57,18 @@ impl Succession<'_> {
             return None;
         }
         let serves_any = own.values().any(Result::is_ok);
-        let is_loss = |network: NetworkId, obstacle: &Obstacle| match obstacle {
-            _ if others.get(&network).is_some_and(Result::is_err) => false,
+        let is_loss = |network: NetworkId, found: &Result<Proof, Obstacle>| match found {
+            Ok(_) => false,
+            Err(_) if others.get(&network).is_some_and(Result::is_err) => false,
             // Probes count only if both have them.
-            Obstacle::Silent { .. } => self.topology.probers.contains(&other),
+            Err(Obstacle::Silent { .. }) => self.topology.probers.contains(&other),
             // A pool plugs a new VLAN host by host, which must not move the gateways that work.
-            Obstacle::NoBridge { .. } if is_plugged_by_pool && serves_any => {
+            Err(Obstacle::NoBridge { .. }) if is_plugged_by_pool && serves_any => {
                 others.get(&network) == Some(&Ok(Proof::Proven))
             }
-            _ => true,
+            Err(_) => true,
         };
-        own.into_iter().find_map(|(network, found)| found.err().filter(|it| is_loss(network, it)))
+        own.into_iter().find(|(network, found)| is_loss(*network, found)).and_then(|(_, found)| found.err())
     }
 
     /// The best host, apart from `except`, that has all VLANs of `model`.

@@ -21,7 +21,7 @@ use crate::{
 Severities:
   broken     traffic is blocked, or its state is unknown
   degraded   traffic passes, but with reduced redundancy
-  coming up  a tunnel is less than 10 s old and not up yet; check again in a moment
+  coming up  a new tunnel is not up yet, or a gateway is announcing its VMs; check again in 10 s
   note       information, not a problem
 
 Examples:

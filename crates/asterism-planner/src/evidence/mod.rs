@@ -39,6 +39,8 @@ pub struct Evidence {
     pub measured: Arc<PathTable>,
     /// Only for reports. No plan gets them.
     pub interruptions: Interruptions,
+    /// The owners of tunnels whose VMs wait for their announcement to the VLAN. Only for reports.
+    pub unannounced_since: BTreeMap<NetworkId, Tick>,
 }
 
 impl Evidence {

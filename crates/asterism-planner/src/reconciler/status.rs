@@ -46,7 +46,9 @@ impl Reconciler {
 
     /// The evidence of this leadership.
     pub fn evidence(&self) -> Evidence {
+        let announcements = (!self.context.is_held()).then(|| self.flushes.unannounced_since(&self.lanes));
         Evidence {
+            unannounced_since: announcements.unwrap_or_default(),
             interruptions: self.overload.interruptions.clone(),
             ..self.planning.evidence(&self.lanes, &self.measuring.table)
         }

@@ -14,7 +14,11 @@ impl Inspector<'_> {
     pub(super) fn inspect_gateways(&mut self, fabric: &Fabric<'_>) {
         let (state, scope) = (self.state, self.scope);
         for network in state.members_of(fabric.network().id).filter(|network| scope.contains(network.id)) {
+            let known = self.found.problems.len();
             self.inspect_gateway(fabric, network);
+            if self.found.problems[known..].iter().all(|problem| problem.severity != Severity::Broken) {
+                self.inspect_announcement(network);
+            }
         }
     }
 
@@ -35,6 +39,27 @@ impl Inspector<'_> {
         if let Some([text, remedy]) = vlans.find_map(|vlan| mtu_mismatch(network, vlan)) {
             self.report_with(Severity::Note, Kind::Gateway, Place::network(network.id), text, remedy);
         }
+    }
+
+    /// The site's switches may send an idle VM's frames to a former root until the VM is announced. That
+    /// takes minutes for a thousand VMs, so changes wait for it only as long as for a tunnel.
+    fn inspect_announcement(&mut self, network: &PrivateNetwork) {
+        let (state, evidence) = (self.state, self.view.evidence);
+        let Some(since) = evidence.unannounced_since.get(&state.owner_id(network.id)) else { return };
+        let Some((_, gateway)) = state.gateway_of(network) else { return };
+        let pictures = state.participants_of(network).filter_map(|host| evidence.pictures.get(&host.id));
+        let mut bridges = pictures.flat_map(|picture| picture.bridges.values());
+        if !bridges.any(|bridge| bridge.network == Some(network.id) && !bridge.guests.is_empty()) {
+            return;
+        }
+        let is_recent = *since + self.view.timeouts.come_up > self.view.now;
+        let severity = if is_recent { Severity::ComingUp } else { Severity::Note };
+        let text = format!(
+            "network {}: the gateway to {gateway} is announcing its VMs; the VLAN may not reach idle ones yet",
+            network.name
+        );
+        let remedy = "check again in a moment".into();
+        self.report_with(severity, Kind::Gateway, Place::network(network.id), text, remedy);
     }
 
     /// The tunnels have no directed keys yet, or the root is in another pool.

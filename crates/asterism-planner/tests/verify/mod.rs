@@ -399,6 +399,7 @@ fn one_network_of_several_is_looked_at_alone() {
     assert!(!found(&world, Some(NetworkId(1))).problems.is_empty());
 }
 
+mod announcements;
 mod busy_leader;
 mod harm;
 mod members;

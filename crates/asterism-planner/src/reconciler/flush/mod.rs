@@ -20,6 +20,7 @@ mod new_paths;
 mod triggers;
 
 use std::{
+    cell::LazyCell,
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
@@ -45,6 +46,8 @@ pub struct Flushes {
     unapplied: BTreeMap<HostId, BTreeSet<NetworkId>>,
     triggers: BTreeMap<Trigger, Due>,
     jobs: BTreeMap<HostId, BTreeMap<NetworkId, Jobs>>,
+    /// When the VMs behind a gateway last needed an announcement. Damped flaps do not count.
+    unannounced_since: BTreeMap<NetworkId, Tick>,
     /// How many jobs were queued.
     count: u64,
 }
@@ -62,6 +65,11 @@ struct Queued {
 impl Flushes {
     pub fn observe(&mut self, state: &NetworkState, lanes: &mut Lanes, seen @ Seen { host, .. }: Seen<'_>) {
         let mut new_paths = new_paths::find(state, seen);
+        for (&network, &delay) in &new_paths {
+            if delay == timing::RELEARNING && has_gateway(state, network) {
+                self.unannounced_since.insert(network, seen.now);
+            }
+        }
         if seen.picture.lags {
             self.unapplied.entry(host).or_default().extend(new_paths.keys());
         } else {
@@ -73,6 +81,9 @@ impl Flushes {
         }
         for (trigger, due) in triggers::events(state, seen) {
             self.schedule(trigger, due);
+            if trigger.cause == Cause::IdleVms {
+                self.unannounced_since.insert(trigger.network, seen.now);
+            }
         }
         if seen.picture.lags {
             return;
@@ -113,6 +124,7 @@ impl Flushes {
         self.triggers.retain(|Trigger { network, cause }, _| {
             exists(network) && cause.host().is_none_or(|host| hosts.contains_key(&host))
         });
+        self.unannounced_since.retain(|network, _| has_gateway(state, *network));
         self.unapplied.retain(|host, _| hosts.contains_key(host));
         self.jobs.retain(|host, jobs| {
             jobs.retain(|network, _| exists(network));
@@ -176,6 +188,24 @@ impl Flushes {
             jobs.retain(|_, queued| !queued.is_sent);
             !jobs.is_empty()
         });
+    }
+
+    /// See [`Evidence::unannounced_since`](crate::Evidence::unannounced_since).
+    pub fn unannounced_since(&self, lanes: &Lanes) -> BTreeMap<NetworkId, Tick> {
+        let owed = LazyCell::new(|| BTreeSet::from_iter(self.owed_beacons(lanes)));
+        let mut networks = self.unannounced_since.clone();
+        networks.retain(|network, _| owed.contains(network));
+        networks
+    }
+
+    /// The networks in which beacons will follow, if they have a gateway.
+    fn owed_beacons(&self, lanes: &Lanes) -> impl Iterator<Item = NetworkId> {
+        let triggers =
+            self.triggers.keys().filter(|it| matches!(it.cause, Cause::NewPath(_) | Cause::IdleVms));
+        let queues =
+            self.jobs.iter().filter(|(host, _)| lanes.answers(**host)).flat_map(|(_, queues)| queues);
+        let queued = queues.filter(|(_, jobs)| jobs.keys().any(Job::is_beacon));
+        triggers.map(|trigger| trigger.network).chain(queued.map(|(network, _)| *network))
     }
 
     /// The triggers that are not due yet.

@@ -39,6 +39,8 @@ pub struct Round {
     /// When it was planned. Its result repeats this.
     pub began: Tick,
     pub tests: Vec<Test>,
+    /// Whether a change or a move waits for its result.
+    pub is_awaited: bool,
     /// The hosts whose traffic the result should tell.
     pub traffic_of: BTreeSet<HostId>,
 }
@@ -130,6 +132,7 @@ impl PathTable {
             let mut shares = self.shares();
             due.retain(|(pair, path)| close.contains(*pair) || path.asked_at.is_some() || shares.take(pair));
         }
+        let is_awaited = due.iter().any(|(_, path)| path.asked_at.is_some());
         let mut slots = Slots::default();
         let tests = due.into_iter().filter_map(|(pair @ &[one, other], path)| {
             let owner = state.network_or_trunk(path.network)?;
@@ -149,7 +152,7 @@ impl PathTable {
         let troubled = self.paths.iter().filter(|(_, path)| path.history.troubled_since().is_some());
         let traffic_of =
             troubled.flat_map(|(pair, _)| pair.map(|end| end.host)).chain(self.slowed.keys().copied());
-        Round { began: now, tests: tests.collect(), traffic_of: traffic_of.collect() }
+        Round { began: now, tests: tests.collect(), is_awaited, traffic_of: traffic_of.collect() }
     }
 
     fn shares(&self) -> Shares {

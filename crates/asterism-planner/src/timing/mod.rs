@@ -105,6 +105,8 @@ pub const CLOSE_ROUND: Duration = ms(1500);
 pub const TEST_SLOT: Duration = ms(40);
 /// How long a switch may take to show received packets in its counters.
 pub const COUNTING: Duration = ms(600);
+/// How long most switches take for it. A round that somebody waits for asks them then, too.
+pub const EARLY_COUNTING: Duration = ms(150);
 /// How long changes are collected before the paths are listed again. The writes of a failover come first.
 pub const SURVEY_DELAY: Duration = ms(50);
 /// How long changes and moves wait for a new bridge to call the leader.

@@ -56,6 +56,7 @@ const _: () = {
     within(&[STABLE_TUNNEL], CUT_OFF_WITH_LOSS, "a lossy link would move a center sooner than a good one");
     within(&[fabric, PROGRAMMING], OUTAGE_SHORTEST, "each election would be recorded as outages of links");
 
+    within(&[PACKETS_COUNTED], EARLY_COUNTING, "an early count would rarely end a round");
     within(&[REVALIDATION], COUNTING, "packets that are not counted yet would look lost");
     within(&[BRIDGE_CALL, ROUND], PATH_PROOF, "a wait would end before the first test");
     within(&[ROUND, TRAFFIC_KNOWN], BLAME, "a path would be blamed before its hosts can be");

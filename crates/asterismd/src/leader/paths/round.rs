@@ -3,12 +3,12 @@
 //! A test has a result only if both of its switches have answered each step. So a slow leader or a lost
 //! answer never looks like lost packets.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use asterism_model::HostId;
 use asterism_planner::{
     paths::{Direction, Round, Test},
-    timing::COUNTING,
+    timing::{COUNTING, EARLY_COUNTING},
 };
 use futures::future::join_all;
 use tokio::time::sleep;
@@ -48,18 +48,19 @@ pub async fn run(
             let counts = counts.get(&direction.to.host)?;
             labels.of(test, direction).iter().map(|label| counts.get(label).copied()).collect()
         };
-    let mut counts = count_later(switches, sent).await;
-    // A busy switch may need longer to count.
-    let mut short = BTreeMap::new();
-    for (test, direction) in directions {
-        let all = test.volleys.iter().map(|volley| direction.sent(volley));
-        if arrived(&counts, test, direction).is_some_and(|frames| !all.eq(frames)) {
-            short.insert(direction.to.host, ());
+    let (mut counts, mut incomplete) = (BTreeMap::new(), sent);
+    for pause in pauses_before_counts(round) {
+        sleep(pause).await;
+        counts.retain(|host, _| !incomplete.contains_key(host));
+        counts.extend(ask_all(switches, incomplete, |switch, ()| switch.count()).await);
+        let short = directions.iter().filter(|(test, direction)| {
+            let all = test.volleys.iter().map(|volley| direction.sent(volley));
+            arrived(&counts, test, direction).is_some_and(|frames| !all.eq(frames))
+        });
+        incomplete = short.map(|(_, direction)| (direction.to.host, ())).collect();
+        if incomplete.is_empty() {
+            break;
         }
-    }
-    if !short.is_empty() {
-        counts.retain(|host, _| !short.contains_key(host));
-        counts.extend(count_later(switches, short).await);
     }
     let both = |test: &Test| {
         let [there, back] = test.directions.each_ref().map(|direction| arrived(&counts, test, direction));
@@ -68,12 +69,12 @@ pub async fn run(
     round.tests.iter().map(both).collect()
 }
 
-async fn count_later(
-    switches: &BTreeMap<HostId, Switch>,
-    hosts: BTreeMap<HostId, ()>,
-) -> BTreeMap<HostId, Arrived> {
-    sleep(COUNTING).await;
-    ask_all(switches, hosts, |switch, ()| switch.count()).await
+/// A receiver that lacks frames is asked again, since a busy switch may need longer to count.
+fn pauses_before_counts(round: &Round) -> Vec<Duration> {
+    match round.is_awaited {
+        true => vec![EARLY_COUNTING, COUNTING.saturating_sub(EARLY_COUNTING), COUNTING],
+        false => vec![COUNTING, COUNTING],
+    }
 }
 
 /// Asks all hosts at once, and returns the answers that came.

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use super::Applied;
 use crate::{
     Effect, Host, HostRef, Name, NetworkState, Operation, PrivateNetwork, Refusal,
-    config::{Batch, Configuration, Step},
+    config::{Batch, Step},
 };
 
 #[derive(Default)]
@@ -20,7 +20,7 @@ struct Detached {
 
 impl NetworkState {
     pub(super) fn apply_batch(&mut self, batch: &Batch) -> Applied {
-        Configuration::of(self).require(&batch.preconditions)?;
+        self.check_preconditions(&batch.preconditions)?;
         *self = self.after_batch(batch)?;
         Ok(Effect::Done)
     }

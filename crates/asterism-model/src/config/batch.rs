@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt};
 use serde::{Deserialize, Serialize};
 
 use super::{Configuration, Identity, Resource};
-use crate::{Listing, Name, Operation, PoolInventory, Refusal, network::is_default};
+use crate::{Listing, Name, NetworkState, Operation, PoolInventory, Refusal, network::is_default};
 
 /// Operations that are applied completely or not at all. Only [`super::plan()`] creates batches: the state
 /// relies on its order of steps, and on each update changing something.
@@ -61,12 +61,16 @@ pub enum Precondition {
     Version(String),
 }
 
-impl Configuration {
+impl NetworkState {
     /// # Errors
     /// A precondition does not hold.
-    pub fn require(&self, preconditions: &BTreeMap<Resource, Precondition>) -> Result<(), Refusal> {
+    pub fn check_preconditions(
+        &self,
+        preconditions: &BTreeMap<Resource, Precondition>,
+    ) -> Result<(), Refusal> {
+        let current = Configuration::covering(self, preconditions.keys());
         for (resource, precondition) in preconditions {
-            let found = self.version(resource);
+            let found = current.version(resource);
             let holds = match precondition {
                 Precondition::Absent => found.is_none(),
                 Precondition::Exists => found.is_some(),

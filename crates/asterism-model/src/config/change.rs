@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::{Configuration, Impact, Resource, firewall, impact};
+use super::{Configuration, Impact, NetworkConfig, Resource, firewall, impact};
 use crate::{Name, NetworkId, NetworkState, PrivateNetwork, Shape, TunnelMode};
 
 /// The change of one resource.
@@ -42,13 +42,14 @@ pub fn changes<'a>(
     next: &NetworkState,
     resources: impl IntoIterator<Item = &'a Resource>,
 ) -> Vec<Change> {
-    let states = States::new(state, next);
+    let resources = Vec::from_iter(resources);
+    let states = States::new(state, next, &resources);
     resources.into_iter().map(|resource| states.change(resource)).collect()
 }
 
 /// All differences between two states. One name may stand for another network in each.
 pub fn all_changes(state: &NetworkState, next: &NetworkState) -> Vec<Change> {
-    let states = States::new(state, next);
+    let states = States::new(state, next, &[&Resource::Cluster]);
     let (mut others, mut networks) = (BTreeSet::from([Resource::Settings]), BTreeMap::new());
     for (all, state) in [(&states.before, state), (&states.after, next)] {
         others.extend(all.pools.iter().map(|pool| Resource::Pool(pool.name.clone())));
@@ -70,8 +71,9 @@ struct States<'a> {
 }
 
 impl<'a> States<'a> {
-    fn new(state: &'a NetworkState, next: &'a NetworkState) -> Self {
-        Self { state, next, before: Configuration::of(state), after: Configuration::of(next) }
+    fn new(state: &'a NetworkState, next: &'a NetworkState, resources: &[&Resource]) -> Self {
+        let [before, after] = [state, next].map(|it| Configuration::covering(it, resources.iter().copied()));
+        Self { state, next, before, after }
     }
 
     fn change(&self, resource: &Resource) -> Change {
@@ -94,9 +96,8 @@ impl<'a> States<'a> {
     }
 
     fn network(&self, name: &Name, old: Option<&PrivateNetwork>, new: Option<&PrivateNetwork>) -> Change {
-        let [before, after] = [(&self.before, old), (&self.after, new)].map(|(all, network)| {
-            let name = &network?.name;
-            all.networks.iter().find(|it| it.name == *name)?.clone().without_firewall().ok()
+        let [before, after] = [(self.state, old), (self.next, new)].map(|(state, network)| {
+            NetworkConfig::of(state, network.filter(|it| !it.is_releasing())?).without_firewall().ok()
         });
         let mut change = Change::between(&Resource::Network(name.clone()), before, after);
         if let Some(old) = old.filter(|old| old.name != *name) {

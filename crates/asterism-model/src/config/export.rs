@@ -1,5 +1,7 @@
 //! Reads the configuration from the state, and computes the versions of its resources.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, to_value};
 use sha2::{Digest as _, Sha256};
 
@@ -7,15 +9,36 @@ use super::{
     AttachmentConfig, Configuration, FirewallConfig, HostConfig, NetworkConfig, PoolConfig, Resource,
     TransportConfig, TrustConfig, XapiConfig,
 };
-use crate::{Host, NetworkState, Pool, PrivateNetwork, Transport, TunnelMode, XapiTrust, hex};
+use crate::{Host, Name, NetworkState, Pool, PrivateNetwork, Transport, TunnelMode, XapiTrust, hex};
 
 impl Configuration {
     /// The current configuration, sorted by name, without `identity`. Pools, hosts and networks that are
     /// being removed are left out.
     pub fn of(state: &NetworkState) -> Self {
-        let pools = state.pools.values().filter(|pool| !pool.is_leaving());
-        let hosts = state.hosts.values().filter(|host| host.is_participant());
-        let networks = state.networks.values().filter(|network| !network.is_releasing());
+        Self::with_names(state, |_| true)
+    }
+
+    /// A part of [`Self::of`] that has these resources. It costs little in a large cluster.
+    pub(super) fn covering<'a>(
+        state: &NetworkState,
+        resources: impl IntoIterator<Item = &'a Resource>,
+    ) -> Self {
+        let mut names = BTreeSet::new();
+        for resource in resources {
+            names.insert(match resource {
+                Resource::Cluster => return Self::of(state),
+                Resource::Settings => continue,
+                Resource::Pool(name) | Resource::Network(name) => name,
+                Resource::Host(name) => &name.host,
+            });
+        }
+        Self::with_names(state, |name| names.contains(name))
+    }
+
+    fn with_names(state: &NetworkState, is_wanted: impl Fn(&Name) -> bool) -> Self {
+        let pools = state.pools.values().filter(|it| is_wanted(&it.name) && !it.is_leaving());
+        let hosts = state.hosts.values().filter(|it| is_wanted(&it.name) && it.is_participant());
+        let networks = state.networks.values().filter(|it| is_wanted(&it.name) && !it.is_releasing());
         let mut all = Self {
             settings: Some(state.settings.to_config()),
             pools: pools.map(PoolConfig::of).collect(),

@@ -51,8 +51,6 @@ pub struct Plan {
     pub batch: Batch,
     /// What the batch changes, or why the state refuses it.
     pub outcome: Result<Vec<Change>, Refusal>,
-    /// The version of [`Resource::Cluster`] before the batch.
-    pub based_on: String,
     pub warnings: Vec<String>,
 }
 
@@ -79,8 +77,7 @@ impl ConfigError {
 /// # Errors
 /// A precondition does not hold, or no operation can make the change.
 pub fn plan(state: &NetworkState, request: &Request) -> Result<Plan, ConfigError> {
-    let current = Configuration::of(state);
-    current.require(&request.preconditions)?;
+    state.check_preconditions(&request.preconditions)?;
     let mut guarded = BTreeSet::new();
     for resource in request.wanted.resources().chain(request.remove.iter().cloned()) {
         if let Some(twice) = guarded.replace(resource) {
@@ -89,10 +86,11 @@ pub fn plan(state: &NetworkState, request: &Request) -> Result<Plan, ConfigError
     }
     let mut removed = request.remove.clone();
     if request.prune != Prune::No {
-        removed.extend(pruned(&current, &guarded, request.prune)?);
+        removed.extend(pruned(&Configuration::of(state), &guarded, request.prune)?);
         guarded = [Resource::Cluster].into();
     }
     guarded.extend(request.preconditions.keys().cloned());
+    let current = Configuration::covering(state, &guarded);
     let preconditions = guarded.into_iter().map(|resource| {
         let precondition = current.version(&resource).map_or(Precondition::Absent, Precondition::Version);
         (resource, precondition)
@@ -110,7 +108,6 @@ pub fn plan(state: &NetworkState, request: &Request) -> Result<Plan, ConfigError
     };
     Ok(Plan {
         outcome: state.after_batch(&batch).map(|next| changes(state, &next, request, &batch)),
-        based_on: current.version(&Resource::Cluster).unwrap_or_default(),
         warnings: warnings(&request.wanted, &batch),
         batch,
     })

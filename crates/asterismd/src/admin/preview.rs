@@ -102,7 +102,8 @@ fn moved_along(state: &NetworkState, operation: &Operation) -> Option<String> {
         .then(|| format!("the networks that share the tunnels of {network} move too: {others}"))
 }
 
-fn based_on(view: &View, effect: v1::AppliedConfiguration) -> v1::AppliedConfiguration {
+/// Adds the revision and the version of the state from which the effect was computed.
+pub(super) fn based_on(view: &View, effect: v1::AppliedConfiguration) -> v1::AppliedConfiguration {
     v1::AppliedConfiguration {
         receipt: Some(v1::Receipt { index: view.index, revision: view.state.revision(), effect: None }),
         based_on: run_blocking(|| Configuration::of(&view.state).version(&Resource::Cluster))

@@ -5,12 +5,12 @@ mod xapi;
 use asterism_api::{ApiError, convert, v1};
 use asterism_model::{
     AccessRole, Caller, Operation,
-    config::{self, Configuration, Plan, Request},
+    config::{self, Plan, Request},
 };
 use asterism_raft::View;
 use tokio::sync::watch;
 
-use super::{read::Reader, write::Writer};
+use super::{preview::based_on, read::Reader, write::Writer};
 use crate::{
     base::{busy::run_blocking, consensus::Consensus},
     keys::credentials::CredentialState,
@@ -45,10 +45,9 @@ impl Configurator {
             return Ok(v1::AppliedConfiguration { receipt, is_committed: true, ..Default::default() });
         }
         // A failed precondition takes precedence over errors from pools.
-        run_blocking(|| Configuration::of(&view.state).require(&request.preconditions))?;
+        run_blocking(|| view.state.check_preconditions(&request.preconditions))?;
         self.prepare_pools(&caller, &view, &mut request, &message.passwords).await?;
-        let Plan { batch, outcome, based_on, mut warnings } =
-            run_blocking(|| self.plan(&view, &mut request))?;
+        let Plan { batch, outcome, mut warnings } = run_blocking(|| self.plan(&view, &mut request))?;
         let (is_change, batch) = (!batch.is_empty(), Operation::Batch(batch.into()));
         self.writer.require_distinct_hosts(&batch).await?;
         warnings.extend(self.writer.check_gateways(&batch)?);
@@ -64,13 +63,15 @@ impl Configurator {
             .warnings
             .extend(run_blocking(|| self.reader.check_export(&view.state, valid, &request.wanted))?);
 
-        let mut receipt = v1::Receipt { index: view.index, revision: view.state.revision(), effect: None };
+        let mut receipt = None;
         if is_committed {
-            receipt = self.writer.commit(caller, batch, request_id).await?;
+            receipt = Some(self.writer.commit(caller, batch, request_id).await?);
         } else if let Some(next) = next.transpose()? {
             effect.choices = run_blocking(|| self.reader.choices(&view.state, &next));
         }
-        Ok(v1::AppliedConfiguration { receipt: Some(receipt), based_on, is_committed, ..effect })
+        // The version is a digest of the whole configuration. It comes last, so that no host waits for it.
+        let answer = based_on(&view, effect);
+        Ok(v1::AppliedConfiguration { receipt: receipt.or(answer.receipt), is_committed, ..answer })
     }
 
     fn plan(&self, view: &View, request: &mut Request) -> Result<Plan, ApiError> {

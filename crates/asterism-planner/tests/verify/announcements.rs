@@ -48,10 +48,7 @@ fn a_gateway_is_coming_up_until_its_vms_are_announced_but_at_most_for_ten_second
             [(0, vec![None]), (2, vec![coming_up, None]), (100, vec![coming_up, note, None])]
         {
             let mut world = world_with_vms(vms, tunnels);
-            for is_cut in [true, false] {
-                world.set_link_cut(LEAF, STANDBY, is_cut);
-                world.follow_bonds();
-            }
+            world.set_link_cut(LEAF, STANDBY, true);
             assert_eq!(run(&mut world, 60), expected, "{vms} VMs on {tunnels} tunnels");
         }
     }

@@ -71,11 +71,18 @@ time_vm_queries() {
         tee $out/vms.log | sed -n 's/.*QUERY //p'
 }
 
+# The tests only drive the programs, so they need no release build.
 time_gateway_failures() {
-    cargo build --workspace --bins --test lab || return
-    printf '%-30s %14s %12s\n' 'debug build; longest gap, ms' 'from the VLAN' 'between VMs'
-    cargo test --workspace --test lab -- gateway::{failures,shared}::exclusive_ --nocapture --test-threads 1 2>&1 |
-        tee $out/gateway.log | sed -n 's/.*GAP //p'
+    find_programs && cargo build --workspace --bins --test lab || return
+    printf '%-30s %14s %12s\n' 'longest gap, ms' 'from the VLAN' 'between VMs'
+    {
+        run_gateway_tests failures || return
+        for _ in $(seq "${ROUNDS:-5}"); do run_gateway_tests shared || return; done
+    } 2>&1 | tee $out/gateway.log | sed -n 's/.*GAP //p'
+}
+
+run_gateway_tests() {
+    cargo test --workspace --test lab -- "gateway::$1::exclusive_" --nocapture --test-threads 1
 }
 
 # Sets ASTERISM_BIN_DIR. The controllers forward no traffic, so ASTERISM_BIN_DIR=target/debug may replace the build.

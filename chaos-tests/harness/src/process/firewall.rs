@@ -10,11 +10,13 @@ use asterism_lab::{
 };
 
 use super::{
-    Options, PROBE_INTERVAL_MS, TIMEOUT,
+    Options, TIMEOUT,
     setup::{BYSTANDER, MAIN, OTHER},
 };
 
 const DENIED: &str = "deny-";
+/// The time between two forbidden probes of a pair.
+const FORBIDDEN_INTERVAL: Duration = Duration::from_millis(20);
 /// The name of the first rule.
 pub(super) const FIRST_RULE: &str = "port";
 
@@ -70,7 +72,7 @@ pub(super) fn enforce(lab: &Lab, options: &Options) -> Result<(LeakProbe, Instan
     for vm in vms {
         pairs.push((lab.vm(&denied_beside(vm))?, vm));
     }
-    let probe = LeakProbe::start(&pairs, Duration::from_millis(PROBE_INTERVAL_MS))?;
+    let probe = LeakProbe::start(&pairs, FORBIDDEN_INTERVAL)?;
     wait::until("all forbidden probes pass the audit", TIMEOUT, || {
         let leaks = probe.since(began);
         let silent = pairs.iter().find(|(from, _)| leaks.iter().all(|leak| leak.from != from.name()));

@@ -47,8 +47,9 @@ use scheduler::Scheduler;
 use traffic::Traffic;
 use world::World;
 
-/// Probe interval of a pair.
-const PROBE_INTERVAL_MS: u64 = 20;
+/// Probe interval of a pair. A userspace switch takes 32 frames from a port in each turn of its main loop,
+/// which also applies changes. On two cores, twice as many probes fill its queues during a change.
+const PROBE_INTERVAL_MS: u64 = 40;
 /// A probe that takes this long has waited for a switch. The usual time is a few milliseconds.
 const LATE: Duration = Duration::from_millis(120);
 /// How long nothing may be lost before the first fault.

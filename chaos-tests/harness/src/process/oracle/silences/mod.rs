@@ -19,8 +19,8 @@ use crate::process::{Silence, Violation};
 pub(in crate::process) use collect::timeline;
 pub use timeline::{Effect, Fault, Gap, Stalled, Timeline, Verdict};
 
-/// Each end of a gap is known to one probe interval.
-const PRECISION_MS: u64 = 2 * crate::process::PROBE_INTERVAL_MS;
+/// Both ends of a gap show up to one probe interval late, so its length is known to one interval.
+const PRECISION_MS: u64 = crate::process::PROBE_INTERVAL_MS;
 /// A planned move, or a bond's return to its first uplink.
 const PLANNED_MS: u64 = 250;
 /// The switches fail over by themselves.

@@ -80,12 +80,9 @@ impl Flushes {
         for ((network, change), delay) in changes {
             self.schedule_rounds(network, change, delay, seen.now);
         }
-        for network in triggers::missed_beacons(state, seen) {
-            self.schedule(
-                Trigger { network, cause: Cause::IdleVms },
-                Due::At(seen.now + timing::SECOND_FLUSH),
-            );
-            self.unannounced_since.insert(network, seen.now);
+        for trigger in triggers::missed_announcements(state, seen) {
+            self.schedule(trigger, Due::At(seen.now + timing::SECOND_FLUSH));
+            self.unannounced_since.insert(trigger.network, seen.now);
         }
         if seen.picture.lags {
             return;

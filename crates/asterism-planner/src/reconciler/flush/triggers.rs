@@ -131,16 +131,22 @@ impl Cause {
     }
 }
 
-/// The networks whose VMs may have missed their beacons. They get none while a host on their way does not
-/// answer, or ends it as a standby.
-pub fn missed_beacons(state: &NetworkState, seen @ Seen { picture, .. }: Seen<'_>) -> Vec<NetworkId> {
-    let Some(before) = seen.before else { return Vec::new() };
-    let has_missed = |&network: &NetworkId| {
+/// The announcements that the VLAN of a gateway may have missed.
+pub fn missed_announcements(state: &NetworkState, seen @ Seen { picture, .. }: Seen<'_>) -> Vec<Trigger> {
+    let cause = |network| {
+        // An earlier leader may have left some undone. One late round is enough: the change is over, and the
+        // switches are busy with the new leader.
+        let Some(before) = seen.before else {
+            return Some(Cause::Change(Change::NewPath, Round::Repetition));
+        };
         let is_root =
             |picture| View { picture, network }.patch_port().is_some_and(|port| port.interfaces.is_empty());
-        seen.is_new_session || is_root(picture) && !is_root(before)
+        // VMs get no beacons while a host on their way does not answer, or ends it as a standby.
+        (seen.is_new_session || is_root(picture) && !is_root(before)).then_some(Cause::IdleVms)
     };
-    with_gateway(state, picture).filter(has_missed).collect()
+    with_gateway(state, picture)
+        .filter_map(|network| Some(Trigger { network, cause: cause(network)? }))
+        .collect()
 }
 
 /// The changes that concern single VMs, in the difference between two pictures.

@@ -42,17 +42,17 @@ fn assert_kept_after(seed: u64, cause: &[&str]) {
     assert_occurs(seed, &report.lines, cause);
 }
 
-/// Each of these left an idle VM unreachable after overlapping changes, and does so again without the flush.
+/// Without the flush, each of these leaves an idle VM unreachable.
 #[test]
 fn idle_vms_are_reached_because_of_a_flush() {
     for (seed, options, without_flush) in [
-        (1798687098327981, without_sites(), Breakage::ConversionsUnflushed),
+        (9, without_sites(), Breakage::ConversionsUnflushed),
         (1798692320620663, without_sites(), Breakage::StarsUnflushed),
         (1798710608448344, own_tunnels(), Breakage::GatewaysUnflushed),
         (1798717802411051, own_tunnels(), Breakage::StarsUnflushed),
         (1798721664552818, Options::default(), Breakage::MemberEndsUnflushed),
         (1798722175413831, Options::default(), Breakage::TrunksUnflushed),
-        (1798722175409520, Options::default(), Breakage::MeshesUnflushed),
+        (102, Options::default(), Breakage::MeshesUnflushed),
         (1798722175413492, Options::default(), Breakage::StarsUnflushed),
         (1798764447220539, Options::default(), Breakage::TrunkEndsUnflushed),
     ] {
@@ -64,13 +64,14 @@ fn idle_vms_are_reached_because_of_a_flush() {
 
 /// These runs no longer depend on a flush. They remain as samples of their kinds of networks and faults.
 #[test]
-fn seeds_with_own_tunnels_keep_every_promise() {
-    for seed in [1798686620285424, 1798686722126373, 1798690636964387] {
+fn seeds_that_once_needed_a_flush_keep_every_promise() {
+    for seed in [1798686620285424, 1798686722126373, 1798687098327981, 1798690636964387] {
         assert_kept(&run(seed, &without_sites()));
     }
     for seed in [1798707416961962, 1798708088837345, 1798717287123236] {
         assert_kept(&run(seed, &own_tunnels()));
     }
+    assert_kept(&run(1798722175409520, &Options::default()));
 }
 
 #[test]

@@ -72,13 +72,15 @@ impl World {
     }
 
     /// A VM has moved between two machines.
-    pub fn note_migration(&mut self, network: NetworkId, mac: Mac, machines: [usize; 2]) {
+    pub fn note_migration(&mut self, network: NetworkId, mac: Mac, machines @ [from, _]: [usize; 2]) {
         let is_unseen = machines.into_iter().any(|machine| self.is_out_of_reach(Switch::Host(machine)));
         self.oracles.unicast.disturb(network, self.now, is_unseen);
         // The hosts have stars until the leader has applied the conversion.
         let applied = self.consensus.leader.and_then(|leader| self.replicas[leader].state.topology(network));
         if !self.is_mesh(network) || applied.is_some_and(|topology| !topology.is_mesh()) {
             self.excuse(network, mac, Excuse::Migration);
+        } else if self.machines[from].unshown_vms.contains(&mac) {
+            self.excuse(network, mac, Excuse::Unseen);
         }
     }
 

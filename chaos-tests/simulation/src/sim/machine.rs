@@ -18,6 +18,7 @@ use asterism_testkit::{
 
 use super::{
     Breakage, Time,
+    ethernet::Mac,
     session::{Order, Work},
     world::World,
 };
@@ -63,6 +64,8 @@ pub struct Machine {
     shown: BTreeMap<RowUuid, Shown>,
     /// VMs by bridge: ports that are not ours.
     pub plugged: BTreeMap<String, usize>,
+    /// The VMs that were plugged since its last picture.
+    pub unshown_vms: BTreeSet<Mac>,
     /// Whether the database was restored, and still differs from its target or causes a loop.
     pub is_restored: bool,
     /// Whether the database was restored after a leader had cleaned it and proposed to forget the host.
@@ -112,6 +115,7 @@ impl Machine {
             backups: Vec::new(),
             shown: BTreeMap::new(),
             plugged: BTreeMap::new(),
+            unshown_vms: BTreeSet::new(),
             is_restored: false,
             is_restored_after_cleanup: false,
             last_by_hand: BY_HAND,

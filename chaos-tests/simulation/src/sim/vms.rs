@@ -138,6 +138,7 @@ impl World {
             bridge.guests.insert(port_name(mac), ObservedGuest { mac: shown, ..ObservedGuest::default() });
             bridge.foreign_ports += 1;
         });
+        self.machines[vm.machine].unshown_vms.insert(mac);
         self.segments.entry(network).or_default().vms.insert(mac, vm);
     }
 

@@ -249,11 +249,28 @@ fn ports_to_the_host_that_a_vm_has_left_are_flushed() {
     set_vms(&mut world, "p2/e", &["vm"]);
     assert_eq!(counts(&world), [0, 0, 0]);
     set_vms(&mut world, "p2/d", &[]);
-    assert_eq!(counts(&world), [2, 0, 0], "the VM has migrated");
+    assert_eq!(counts(&world), [3, 0, 0], "the VM has migrated");
     world.set_alive(host(&world, "p2/e"), false);
     world.settle();
     set_vms(&mut world, "p2/f", &["vm"]);
-    assert_eq!(counts(&world), [2, 2, 0], "the VM was restarted after its host failed");
+    assert_eq!(counts(&world), [3, 3, 0], "the VM was restarted after its host failed");
+}
+
+/// Until then the VM still sends from its old host.
+#[test]
+fn ports_are_flushed_again_when_a_slow_switch_has_unplugged_the_vm() {
+    let mut world = mesh();
+    let slow = host(&world, "p2/d");
+    set_vms(&mut world, "p2/d", &["vm"]);
+    world.hosts.get_mut(&slow).unwrap().is_stalled = true;
+    // The flush for another VM makes it lag.
+    set_vms(&mut world, "p2/e", &["other"]);
+    set_vms(&mut world, "p2/e", &[]);
+    set_vms(&mut world, "p2/d", &[]);
+    let before = flushes(&world, "p2/d");
+    world.hosts.get_mut(&slow).unwrap().is_stalled = false;
+    world.settle();
+    assert_eq!(flushes(&world, "p2/d"), before + 2);
 }
 
 #[test]

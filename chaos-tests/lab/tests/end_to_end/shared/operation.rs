@@ -1,5 +1,7 @@
 //! Failures, migrations, pools and lost clusters with shared tunnels.
 
+use std::{thread, time::Duration};
+
 use asterism_lab::probe::{FAILOVER, ProbePlan};
 use asterism_lab::{HostName, Lab, LabError, Result, VmSpec};
 
@@ -8,6 +10,9 @@ use crate::end_to_end::mesh::wait_for;
 use crate::end_to_end::mtu::{VM_MTU, is_answered};
 use crate::end_to_end::stage::{self, CALM, PATIENCE, end_to_end};
 use crate::end_to_end::xapi::Objects;
+
+/// The time in which a change has had its last flush.
+const ALL_FLUSHES: Duration = Duration::from_secs(2);
 
 /// From the fifth network on, own tunnels would need a leader for this.
 #[test]
@@ -77,6 +82,7 @@ fn a_vm_that_only_answers_is_found_after_each_migration() {
         let wait_until_found = || probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true).map(drop);
         wait_until_found()?;
         for host in [1, 0, 2] {
+            eprintln!("in stars, the VM moves to {}", hosts[host]);
             lab.move_vm(&moving, hosts[host])?;
             wait_until_found()?;
         }
@@ -84,10 +90,18 @@ fn a_vm_that_only_answers_is_found_after_each_migration() {
         lab.ctl("network update blue --shape mesh --yes --wait verified")?;
         wait_until_found()?;
         for host in [1, 0, 2] {
+            eprintln!("in the mesh, the VM moves to {}", hosts[host]);
             lab.move_vm_silently(&moving, hosts[host])?;
             wait_until_found()?;
         }
-        Ok(())
+        // Its next bridge learns it on the link, and has no VM until the flushes are over.
+        lab.unplug_vms(hosts[1])?;
+        lab.vm(&moving)?.announce()?;
+        wait_until_found()?;
+        lab.unplug_vms(hosts[2])?;
+        thread::sleep(ALL_FLUSHES);
+        lab.move_vm_silently(&moving, hosts[1])?;
+        wait_until_found()
     });
 }
 

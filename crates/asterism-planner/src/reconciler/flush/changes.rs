@@ -31,7 +31,8 @@ pub fn add(lanes: &Lanes, view: View<'_>, job: &Job, found: &mut Difference) -> 
         Job::FlushTunnels => flush_ports(view, view.picture.ports_of(network), found),
         Job::FlushMemberEnds => flush_ends(view, members_with_vms(view), Side::Member, found),
         Job::FlushTrunkEnds => flush_ends(view, members_with_vms(view), Side::Trunk, found),
-        Job::FlushLink => flush_ends(view, [network], Side::Trunk, found),
+        Job::FlushTrunkEnd => flush_ends(view, [network], Side::Trunk, found),
+        Job::FlushMemberEnd => flush_ends(view, [network], Side::Member, found),
         // The other jobs change the uplink, so each needs a transaction of its own.
         _ if found.scope.contains(network) && !beacons::can_join(job, network, &found.diff) => {
             Progress::Later
@@ -113,10 +114,12 @@ fn flush_ends(
             .find(|end| side.is_named(member, &end.name))?;
         (!removed.contains(&end.port)).then(|| (member, end.clone()))
     });
-    let ends = Vec::from_iter(ends);
+    let mut ends = Vec::from_iter(ends);
     if ends.is_empty() {
         return Progress::Needless;
     }
+    // A job of a member and one of its trunk may name the same end.
+    ends.retain(|end| !found.diff.flush_link_ends.contains(end));
     found.diff.flush_link_ends.extend(ends);
     found.scope.add(view.network);
     Progress::Sent

@@ -4,7 +4,7 @@ use asterism_model::{BfdState, HostId, NetworkId, NetworkState};
 
 use super::{
     new_paths::has_gateway,
-    triggers::{Cause, Trigger},
+    triggers::{Cause, Change, Trigger},
 };
 use crate::{evidence::TunnelEvidence, reconciler::hosts::Lanes};
 
@@ -34,7 +34,9 @@ pub enum Job {
     /// Flushes the other ends, which may have VMs that left while no leader saw the host.
     FlushTrunkEnds,
     /// Flushes the trunk's end of this member's link.
-    FlushLink,
+    FlushTrunkEnd,
+    /// Flushes its other end.
+    FlushMemberEnd,
 }
 
 impl Job {
@@ -48,7 +50,7 @@ pub fn of(state: &NetworkState, lanes: &Lanes, Trigger { network, cause }: Trigg
     let owner = state.network_or_trunk(network);
     let hosts = owner.into_iter().flat_map(|owner| state.participants_of(owner)).map(|host| host.id);
     match cause {
-        Cause::NewPath(_) => {
+        Cause::Change(Change::NewPath, _) => {
             let mut jobs = Vec::new();
             for host in hosts {
                 jobs.extend([(host, Job::FlushTunnels), (host, Job::FlushMemberEnds)]);
@@ -61,11 +63,12 @@ pub fn of(state: &NetworkState, lanes: &Lanes, Trigger { network, cause }: Trigg
             }
             jobs
         }
-        Cause::VmLeft(host) | Cause::VmLeftAgain(host) => {
+        Cause::Change(Change::VmLeft(host), _) => {
             let peers = hosts.filter(|peer| *peer != host);
             peers.flat_map(|peer| [(peer, Job::Flush(host)), (peer, Job::FlushMemberEnds)]).collect()
         }
-        Cause::VmUnplugged(host) => vec![(host, Job::FlushLink)],
+        Cause::Change(Change::VmUnplugged(host), _) => vec![(host, Job::FlushTrunkEnd)],
+        Cause::Change(Change::VmPlugged(host), _) => vec![(host, Job::FlushMemberEnd)],
         Cause::Unreported { host, peer } => vec![(host, Job::Flush(peer))],
         Cause::IdleVms => {
             let hosts = behind_gateway(state, network).into_iter();

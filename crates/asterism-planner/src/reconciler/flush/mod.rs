@@ -4,7 +4,8 @@
 //! misses that, it sends into the old path until the VM sends something. A VM that only answers never does.
 //!
 //! One rule covers all changes of paths: when any host shows a [new one](new_paths), the whole network is
-//! flushed. The other [causes](Cause) concern single VMs or ports. A flush takes three steps:
+//! flushed. The other [changes](Change) concern single VMs. Each change gets the same [rounds](Round) of
+//! flushes, and a flush takes three steps:
 //!
 //! 1. [`triggers`]: a picture shows a cause. It waits here for its time.
 //! 2. [`jobs`]: the cause becomes a [`Job`] for each host concerned. It waits here for a transaction.
@@ -31,7 +32,7 @@ use self::{
     changes::Progress,
     jobs::Job,
     new_paths::has_gateway,
-    triggers::{Cause, Due, Round, Trigger},
+    triggers::{Cause, Change, Due, Round, Trigger},
 };
 use super::{
     base::{Context, Wait},
@@ -41,9 +42,8 @@ use crate::{Picture, Tick, diff::Difference, evidence::View, scope::Scope, timin
 
 #[derive(Default)]
 pub struct Flushes {
-    /// The new paths that a host has shown while its switch lagged. They count again when it has applied
-    /// them.
-    unapplied: BTreeMap<HostId, BTreeSet<NetworkId>>,
+    /// The changes that a host has shown while its switch lagged. They count again when it has applied them.
+    unapplied: BTreeMap<HostId, BTreeSet<(NetworkId, Change)>>,
     triggers: BTreeMap<Trigger, Due>,
     jobs: BTreeMap<HostId, BTreeMap<NetworkId, Jobs>>,
     /// When the VMs behind a gateway last needed an announcement. Damped flaps do not count.
@@ -64,26 +64,25 @@ struct Queued {
 
 impl Flushes {
     pub fn observe(&mut self, state: &NetworkState, lanes: &mut Lanes, seen @ Seen { host, .. }: Seen<'_>) {
-        let mut new_paths = new_paths::find(state, seen);
-        for (&network, &delay) in &new_paths {
+        let mut changes = triggers::moved_vms(state, seen);
+        for (network, delay) in new_paths::find(state, seen) {
+            changes.insert((network, Change::NewPath), delay);
             if delay == timing::RELEARNING && has_gateway(state, network) {
                 self.unannounced_since.insert(network, seen.now);
             }
         }
         if seen.picture.lags {
-            self.unapplied.entry(host).or_default().extend(new_paths.keys());
+            self.unapplied.entry(host).or_default().extend(changes.keys());
         } else {
             let applied = self.unapplied.remove(&host).into_iter().flatten();
-            new_paths.extend(applied.map(|network| (network, timing::RELEARNING)));
+            changes.extend(applied.map(|change| (change, timing::RELEARNING)));
         }
-        for (network, delay) in new_paths {
-            self.schedule_rounds(network, delay, seen.now);
+        for ((network, change), delay) in changes {
+            self.schedule_rounds(network, change, delay, seen.now);
         }
-        for (trigger, due) in triggers::events(state, seen) {
-            self.schedule(trigger, due);
-            if trigger.cause == Cause::IdleVms {
-                self.unannounced_since.insert(trigger.network, seen.now);
-            }
+        for trigger in triggers::missed_announcements(state, seen) {
+            self.schedule(trigger, Due::At(seen.now + timing::SECOND_FLUSH));
+            self.unannounced_since.insert(trigger.network, seen.now);
         }
         if seen.picture.lags {
             return;
@@ -102,15 +101,14 @@ impl Flushes {
         lanes.invalidate(Stale::Networks(host, Scope::Networks(networks.collect())));
     }
 
-    fn schedule_rounds(&mut self, network: NetworkId, delay: Duration, now: Tick) {
-        let trigger = |round| Trigger { network, cause: Cause::NewPath(round) };
-        let (first, due) = (trigger(Round::AfterFirstChange), Due::At(now + delay));
-        // Switches could still learn the old path after the flush that is already scheduled.
+    fn schedule_rounds(&mut self, network: NetworkId, change: Change, delay: Duration, now: Tick) {
+        let trigger = |round| Trigger { network, cause: Cause::Change(change, round) };
+        let first = trigger(Round::AfterFirstChange);
+        self.schedule(first, Due::At(now + delay));
         let relearned = Due::At(now + timing::RELEARNING);
-        if self.triggers.get(&first).is_some_and(|scheduled| *scheduled < relearned) {
+        if self.triggers[&first] < relearned {
             self.schedule(trigger(Round::AfterLastChange), relearned);
         }
-        self.schedule(first, due);
     }
 
     fn schedule(&mut self, trigger: Trigger, due: Due) {
@@ -136,7 +134,7 @@ impl Flushes {
     pub fn step(&mut self, context: &Context, lanes: &mut Lanes, now: Tick) {
         let due = Vec::from_iter(self.triggers.extract_if(.., |_, due| *due <= Due::At(now)));
         for (trigger @ Trigger { network, cause }, _) in due {
-            if matches!(cause, Cause::NewPath(_)) && is_being_built(&context.state, lanes, network) {
+            if cause.is_new_path() && is_being_built(&context.state, lanes, network) {
                 self.schedule(trigger, Due::At(now + timing::RELEARNING));
                 continue;
             }
@@ -173,8 +171,8 @@ impl Flushes {
             // A flush toggles a value. Two flushes cancel each other if the switch reads them together.
             if scope.contains(network) && !picture.lags {
                 // A beacon would delay the announcement that is about to follow.
-                let next =
-                    self.triggers.get(&Trigger { network, cause: Cause::NewPath(Round::AfterFirstChange) });
+                let cause = Cause::Change(Change::NewPath, Round::AfterFirstChange);
+                let next = self.triggers.get(&Trigger { network, cause });
                 let holds_beacons = next.is_some_and(|due| *due <= Due::At(now + timing::RELEARNING));
                 send_jobs(lanes, View { picture, network }, jobs, holds_beacons, found);
             }
@@ -200,8 +198,7 @@ impl Flushes {
 
     /// The networks in which beacons will follow, if they have a gateway.
     fn owed_beacons(&self, lanes: &Lanes) -> impl Iterator<Item = NetworkId> {
-        let triggers =
-            self.triggers.keys().filter(|it| matches!(it.cause, Cause::NewPath(_) | Cause::IdleVms));
+        let triggers = self.triggers.keys().filter(|it| it.cause.is_new_path() || it.cause == Cause::IdleVms);
         let queues =
             self.jobs.iter().filter(|(host, _)| lanes.answers(**host)).flat_map(|(_, queues)| queues);
         let queued = queues.filter(|(_, jobs)| jobs.keys().any(Job::is_beacon));

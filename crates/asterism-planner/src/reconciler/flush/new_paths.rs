@@ -27,9 +27,10 @@ const MOST_DOUBLINGS: u8 = 7;
 pub fn find(state: &NetworkState, seen: Seen<'_>) -> BTreeMap<NetworkId, Duration> {
     let gateways = with_gateway(state, seen.picture);
     let Some(before) = seen.before else {
-        // An earlier leader may not have finished its announcements, or the flushes of a conversion.
+        // A change of an earlier leader may still be under way.
         let converting = state.topologies().iter().filter(|(_, topology)| topology.temporary_vni.is_some());
-        let unfinished = gateways.chain(converting.map(|(network, _)| *network));
+        let unfinished =
+            gateways.filter(|_| seen.picture.lags).chain(converting.map(|(network, _)| *network));
         return unfinished.map(|network| (network, timing::RELEARNING)).collect();
     };
     let ports = unshared_bridges(seen.picture, before).flat_map(|(bridge, _)| bridge.ports.values());

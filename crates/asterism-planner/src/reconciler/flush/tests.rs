@@ -101,6 +101,14 @@ fn a_flapping_tunnel_causes_few_flushes_and_each_vm_gets_its_beacon() {
 }
 
 #[test]
+fn a_new_leader_announces_once_when_the_switches_have_had_a_second() {
+    let mut world = world_with_gateway();
+    world.elect();
+    let announcements = |milliseconds| run(&mut world, milliseconds).iter().filter(|it| it.announces).count();
+    assert_eq!([950, 100, 5000].map(announcements), [0, 1, 0]);
+}
+
+#[test]
 fn vms_get_their_beacons_when_their_host_answers_again() {
     let mut world = world_with_gateway();
     set_vms(&mut world, 2);

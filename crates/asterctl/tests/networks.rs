@@ -100,6 +100,15 @@ test!(a_drain_that_only_commits_waits_for_nothing_and_one_that_times_out_names_t
     assert!(message.contains("but not programmed within 1s: root of blue"), "{message}");
 });
 
+test!(read_only_mode_does_not_wait_for_the_work_that_it_stops, |setup| {
+    create_blue(&mut setup);
+    setup.ok("settings --mode read-only");
+    setup.exits(8, "network create red --pool p1:storage --wait-timeout 500ms");
+    setup.ok("settings --mode read-only");
+    std::fs::write(setup.path("settings.yaml"), "settings: { mode: read_only, bfd_budget: 4000 }").unwrap();
+    setup.ok("apply -f $DIR/settings.yaml --yes");
+});
+
 test!(a_cancelled_move_is_reported, |setup| {
     create_blue(&mut setup);
     let moving = setup.command("network move-center blue --to p1/c").stderr(Stdio::piped()).spawn().unwrap();

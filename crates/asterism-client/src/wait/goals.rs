@@ -12,7 +12,9 @@ pub fn of_operation(operation: &Operation) -> v1::Goal {
     let named = |kind: &str, name: &str, wanted| goal(format!("{kind}/{name}"), wanted);
     match operation {
         Operation::OpenSession(_) => settings(false),
-        Operation::ChangeSettings(it) => settings(it.bfd_budget.is_some() || it.mode != 0),
+        Operation::ChangeSettings(it) => {
+            settings(it.mode() != v1::Mode::ReadOnly && (it.bfd_budget.is_some() || it.mode != 0))
+        }
         Operation::AddPool(it) => named("pool", &it.name, None),
         Operation::RemovePool(it) => named("pool", &it.pool, REMOVED),
         Operation::AddHost(it) => named("host", &format!("{}/{}", it.pool, it.name), None),
@@ -47,7 +49,7 @@ pub fn of_entry(resource: &Resource, fields: &Value, is_whole: bool) -> v1::Goal
     let has = |field| fields.get(field).is_some();
     let shape = if fields["shape"] == "mesh" { v1::Shape::Mesh } else { v1::Shape::Stars };
     match resource {
-        Resource::Settings => settings(has("bfd_budget") || has("mode")),
+        Resource::Settings => settings(fields["mode"] != "read_only" && (has("bfd_budget") || has("mode"))),
         Resource::Host(_) => goal(resource, (fields["standing"] == "disabled").then_some(DRAINED)),
         Resource::Network(_) => {
             // In a patch, null removes a pool.
@@ -95,6 +97,7 @@ fn withdrawal_from(pools: Vec<String>) -> Option<v1::Withdrawal> {
     (!pools.is_empty()).then_some(v1::Withdrawal { network_id: 0, pools })
 }
 
+/// Read-only mode changes no tunnel, and hosts with unfinished work stay as they are.
 fn settings(changes_tunnels: bool) -> v1::Goal {
     goal(if changes_tunnels { Resource::Cluster } else { Resource::Settings }, None)
 }

@@ -156,7 +156,6 @@ impl Reconciler {
         self.next_look = self.context.next_look(now);
         self.expire(now);
         self.rollout.step(&self.context, &mut self.lanes, now);
-        self.flushes.step(&self.context, &mut self.lanes, now);
         let learned = self.measuring.step(&self.context, &mut self.outbox, now);
         if learned == Learned::Health || learned == Learned::Results && self.planning.waits_for_links() {
             self.planning.schedule(now);
@@ -214,13 +213,15 @@ impl Reconciler {
         let is_proposed = |host| outbox.proposals.has_report(Report::End(host));
         let removals = Removal { state: &context.state, lanes, duplicates, pools }.waits();
         let removals = removals.filter(move |wait| !wait.host.is_some_and(is_proposed));
-        let writes = removals.chain(ipsec.repairs.waits()).chain(ipsec.rotation.waits());
-        let others = lanes.assumptions().chain(self.flushes.waiting_triggers()).chain(self.overload.waits());
+        let ipsec = ipsec.repairs.waits().chain(ipsec.rotation.waits());
+        let writes = self.flushes.waiting_triggers().chain(removals).chain(ipsec);
+        let others = lanes.assumptions().chain(self.overload.waits());
         others.chain(writes.filter(|_| !context.is_held()))
     }
 
     /// Changes hosts and pools, and reports what has left them.
     fn step(&mut self, now: Tick) {
+        self.flushes.step(&self.context, &mut self.lanes, now);
         self.ipsec.repairs.step(&self.context, &mut self.lanes, now);
         self.bonds.steering.step(&self.context, &mut self.lanes, now);
         self.step_lanes(now);

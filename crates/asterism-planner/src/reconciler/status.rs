@@ -72,7 +72,8 @@ impl Reconciler {
 
     /// Whether a bond may still be moved or a port be flushed without any further event.
     pub fn has_pending_steps(&self) -> bool {
-        let mut waits = self.lanes.assumptions().chain(self.flushes.waiting_triggers());
+        let flushes = self.flushes.waiting_triggers().filter(|_| !self.context.is_held());
+        let mut waits = self.lanes.assumptions().chain(flushes);
         self.bonds.steering.deadline().is_some() || waits.any(|wait| wait.until.is_some())
     }
 

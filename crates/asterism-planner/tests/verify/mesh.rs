@@ -256,6 +256,23 @@ fn ports_to_the_host_that_a_vm_has_left_are_flushed() {
     assert_eq!(counts(&world), [3, 3, 0], "the VM was restarted after its host failed");
 }
 
+#[test]
+fn in_read_only_mode_a_flush_waits_and_leaves_the_hosts_programmed() {
+    let mut world = mesh();
+    set_vms(&mut world, "p2/d", &["vm"]);
+    let before = flushes(&world, "p2/d");
+    world.operate("settings mode=read-only");
+    world.settle();
+    set_vms(&mut world, "p2/d", &[]);
+    let lanes = world.leader().reconciler.lanes();
+    let mut peers = lanes.iter().filter(|lane| lane.host != host(&world, "p2/d"));
+    assert!(peers.all(|lane| lane.settled_at.is_some()));
+    assert_eq!(flushes(&world, "p2/d"), before);
+    world.operate("settings mode=active");
+    world.settle();
+    assert_eq!(flushes(&world, "p2/d"), before + 3);
+}
+
 /// Until then the VM still sends from its old host.
 #[test]
 fn ports_are_flushed_again_when_a_slow_switch_has_unplugged_the_vm() {

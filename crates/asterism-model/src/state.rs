@@ -13,8 +13,8 @@ use crate::{
     HostRef, Membership, Name, NetworkId, NodeId, Pool, PoolId, PrivateNetwork, Reply, RequestId,
     SealedSecret, SessionId, StoredToken, Topology,
     alarms::{Alarms, Webhook},
-    by_pool::ByPool,
     history::History,
+    indexed::Indexed,
     network::is_default,
     session::Session,
     shared::Shared,
@@ -62,10 +62,10 @@ pub struct NetworkState {
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) membership: Membership,
     pub(crate) pools: Shared<BTreeMap<PoolId, Pool>>,
-    pub(crate) hosts: Shared<ByPool<HostId, Host>>,
-    pub(crate) networks: Shared<ByPool<NetworkId, PrivateNetwork>>,
+    pub(crate) hosts: Shared<Indexed<HostId, Host>>,
+    pub(crate) networks: Shared<Indexed<NetworkId, PrivateNetwork>>,
     #[serde(default, skip_serializing_if = "is_default")]
-    pub(crate) trunks: Shared<ByPool<NetworkId, PrivateNetwork>>,
+    pub(crate) trunks: Shared<Indexed<NetworkId, PrivateNetwork>>,
     pub(crate) topologies: Shared<BTreeMap<NetworkId, Topology>>,
     pub(crate) sessions: BTreeMap<SessionId, Session>,
     pub(crate) events: VecDeque<Arc<Event>>,

@@ -8,8 +8,8 @@ use std::{
 use super::{Applied, exhausted};
 use crate::{
     Effect, EventKind, FeatureLevel, Guard, Host, HostId, HostRef, HostSpec, Listing, Name, NetworkState,
-    OvsdbEndpoint, PoolId, PrivateNetwork, Refusal, Transport, TransportName, Uplinks, pool::Standing,
-    target::MAX_ID,
+    OvsdbEndpoint, PoolId, PrivateNetwork, Refusal, Transport, TransportName, Uplinks, indexed::Address,
+    pool::Standing, target::MAX_ID,
 };
 
 /// Eight times the largest installation that is measured.
@@ -75,7 +75,8 @@ impl NetworkState {
         let has_same =
             |other: &&Host| other.transports.values().any(|own| addresses.contains(&own.reached_at()));
         let is_other = |other: &&Host| other.id != host.id;
-        let same_address: Vec<&Host> = self.hosts.values().filter(is_other).filter(has_same).collect();
+        let candidates = self.hosts.with_address(addresses.iter().copied().map(Address::Transport));
+        let same_address: Vec<&Host> = candidates.filter(is_other).filter(has_same).collect();
         for network in self.networks.values().filter(|network| network.pools.contains_key(&host.pool)) {
             let one = self.participants_of(network).find(is_other);
             let same_address = same_address.iter().copied().filter(|other| network.spans(other));
@@ -103,8 +104,7 @@ impl NetworkState {
         if !ovsdb.is_reachable() {
             return Err(Refusal::EndpointInvalid { endpoint: ovsdb.clone() });
         }
-        let mut others = self.hosts.values().filter(|host| Some(host.id) != own);
-        match others.find(|other| other.ovsdb.server() == ovsdb.server()) {
+        match self.hosts.with_address([Address::of_server(ovsdb)]).find(|host| Some(host.id) != own) {
             Some(other) => {
                 Err(Refusal::EndpointTaken { endpoint: ovsdb.clone(), host: self.host_ref(other) })
             }
@@ -135,7 +135,8 @@ impl NetworkState {
             if !(min..=max).contains(&mtu) {
                 return Err(Refusal::TransportMtuInvalid { transport: name.clone(), mtu, min, max });
             }
-            let mut others = self.hosts.values().filter(|host| Some(host.id) != own);
+            let mut others =
+                self.hosts.with_address(Address::of_transport(transport)).filter(|host| Some(host.id) != own);
             if let Some((other, address)) =
                 others.find_map(|it| Some((it, it.transports.get(name)?.shared_with(transport)?)))
             {

@@ -39,7 +39,9 @@ fn exclusive_xapi_hosts_stay_connected_while_the_controllers_ca_changes() {
         let old = read(&pki.join("ca.pem"))?;
         wait_for_trust(&lab, "the first CA", &old)?;
 
-        let (calm, fences) = (probe.mark(), lab.fences()?);
+        // A flush raises the revision of a fence.
+        let fences = stage::Before::look(&lab)?.fences;
+        let calm = probe.mark();
         let dir = lab.dir().join("new-pki");
         let next = Authority::create(&dir, "the next one", Keys::Rsa)?;
         let issued = next.issue("controller", &["controller.asterism".to_owned()], &[])?;

@@ -93,7 +93,17 @@ impl Guarded {
     }
 
     fn wait_until_calm(&self) -> Result<()> {
-        self.allowed.wait_until_calm(self.allowed.mark(), CALM, PATIENCE, |_| true).map(drop)
+        let calm = self.allowed.wait_until_calm(self.allowed.mark(), CALM, PATIENCE, |_| true);
+        calm.map(drop).inspect_err(|_| self.print_datapaths())
+    }
+
+    /// Shows whether a cached flow or a tracked connection drops what the table allows.
+    fn print_datapaths(&self) {
+        let command = "ovs-appctl -T 5 dpctl/dump-flows; ovs-appctl -T 5 dpctl/dump-conntrack";
+        for host in self.lab.running_hosts() {
+            let dump = stage::shell(host, command).run("reading the datapath");
+            eprintln!("== datapath of {}\n{}", host.name(), dump.unwrap_or_else(|error| error.to_string()));
+        }
     }
 
     fn leaking(&self) -> Vec<(&'static str, &'static str)> {

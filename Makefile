@@ -116,8 +116,9 @@ e2e-kernel: build ## test plain and encrypted networks, gateways and firewalls o
 	chaos-tests/kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
 	chaos-tests/kernel/run.sh mesh $(or $(IKE),strongswan)
 	chaos-tests/kernel/run.sh shared $(or $(IKE),strongswan)
+	chaos-tests/kernel/run.sh options $(or $(IKE),strongswan)
 
-bench: setup ## measure, and write docs/reference/BENCHMARKS.md (hours); ONLY="planner vms cost waits failures moves xcp-ng scale networks kernel pools mesh gateway web firewall paths sites shared" selects
+bench: setup ## measure, and write docs/reference/BENCHMARKS.md (hours); ONLY="planner vms cost waits failures moves xcp-ng scale networks kernel pools mesh gateway web firewall paths fleet sites shared" selects
 	.ci/bench.sh $(ONLY)
 
 cost: setup ## compare three asterismd with three etcd: writes, reads, failover, memory (two minutes)

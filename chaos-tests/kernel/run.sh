@@ -9,6 +9,7 @@
 #   run.sh encrypted [strongswan|libreswan] [TIMES]     encrypted ones, on hosts with this IPsec daemon; gaps are measured so many times
 #   run.sh mesh [strongswan|libreswan]                  an encrypted mesh and a plain one, and their conversions
 #   run.sh shared [strongswan|libreswan]                encrypted networks in shared tunnels: tags of guests, a lost root, conversions
+#   run.sh options [strongswan|libreswan]               an encrypted network with Geneve and fast detection: a lost root
 #   run.sh shapes [strongswan|libreswan] [ROUNDS]       the benchmark of a mesh, stars and plain tunnels
 #   run.sh sick                                         rows of the benchmark of a sick center
 #   run.sh many strongswan NETWORKS KIND                a row of the benchmark of many networks: stars, mesh, shared or ovn
@@ -18,8 +19,8 @@ test=${1:-} ike=${2:-strongswan} times=${3:-1}
 case $test in
     # It measures no time, and CI runs it beside other tests.
     features) export ASTERISM_MACHINE_CLOCK=instructions ;;
-    short | plain | gateway | firewall | encrypted | mesh | shared | shapes | sick | many) ;;
-    *) echo "run.sh: \`$test\` is not a test; expected short, features, plain, gateway, firewall, encrypted, mesh, shared, shapes, sick or many" >&2; exit 2 ;;
+    short | plain | gateway | firewall | encrypted | mesh | shared | options | shapes | sick | many) ;;
+    *) echo "run.sh: \`$test\` is not a test; expected short, features, plain, gateway, firewall, encrypted, mesh, shared, options, shapes, sick or many" >&2; exit 2 ;;
 esac
 case $ike in
     strongswan) suite=bookworm packages=(strongswan strongswan-swanctl libcharon-extra-plugins libstrongswan-standard-plugins) ;;

@@ -9,11 +9,13 @@ seen() {
     tcpdump -n -r underlay.pcap "$1" 2>/dev/null | wc -l
 }
 
-# Plain networks use Geneve in these tests, so no VXLAN or GRE may be visible.
+# What must not be visible. Plain networks use Geneve, unless a test overrides this.
+clear_text="udp port 4789 or proto gre"
+
 assert_no_clear_text() {
     local clear
-    clear=$(seen "udp port 4789 or proto gre")
-    [ "$clear" = 0 ] || { tcpdump -n -r underlay.pcap "udp port 4789 or proto gre" 2>/dev/null | head; echo "$clear packets in clear"; exit 1; }
+    clear=$(seen "$clear_text")
+    [ "$clear" = 0 ] || { tcpdump -n -r underlay.pcap "$clear_text" 2>/dev/null | head; echo "$clear packets in clear"; exit 1; }
 }
 
 # convert NETWORK VNI OPTIONS...

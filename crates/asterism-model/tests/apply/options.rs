@@ -31,7 +31,7 @@ const CHANGES: [&str; 14] = [
     "network gre p1 encap=gre tunnels=shared",
 ];
 
-/// As the API exports it, after a trip through a file.
+/// As `asterctl export` writes it, after a trip through a file.
 fn export(state: &NetworkState) -> Request {
     let mut all = Configuration::of(state);
     for network in &mut all.networks {

@@ -311,6 +311,17 @@ pub fn after(label: &str, script: &str, cases: &[&str]) -> Vec<(String, Refusal)
     cases.iter().map(|case| (format!("{label}{case}"), refuse(&mut state.clone(), case))).collect()
 }
 
+#[test]
+fn a_changed_address_is_taken_and_the_earlier_one_is_free() {
+    let changed = format!("{LAB}\nlevel 3\nchange-host p1/a lan=10.0.0.77");
+    let newcomer = |address| format!("host p1/c lan={address} san=10.1.0.9 ovsdb=tcp:10.0.0.9");
+    let mut state = World::of(&changed).state;
+    let refusal = refuse(&mut state, &newcomer("10.0.0.77"));
+    assert!(matches!(refusal, Refusal::TransportAddressTaken { .. }), "{refusal}");
+    let reply = state.apply(&script::parse(&newcomer("10.0.0.1"), &state));
+    assert!(matches!(reply, Reply::Applied { .. }), "{reply:?}");
+}
+
 fn with_pools(count: usize) -> NetworkState {
     let mut world = World::of("init lab");
     for pool in 0..count {

@@ -1,10 +1,11 @@
 //! Restoring, renaming and describing networks, and keeping hosts and pools.
 
-use std::fs;
+use std::{fs, ops::Range};
 
 use asterism_rig::until_true;
 use asterism_xapi_sim::Value;
 use expect_test::expect;
+use serde_json::json;
 
 use crate::setup::Setup;
 
@@ -58,6 +59,37 @@ test!(an_earlier_export_undoes_each_removal_and_a_new_name, |setup| {
     }
     fs::write(setup.path("copy.yaml"), export.replace("blue", "red")).unwrap();
     assert!(setup.ok("apply -f $DIR/copy.yaml").contains("1 created, 0 changed, 0 removed"));
+});
+
+/// Creates networks whose firewalls have the most rules. A debug build needs seconds for that.
+fn add_large_firewalls(setup: &Setup, numbers: Range<usize>) {
+    let rule = |port| {
+        let name = format!("r{port:060}");
+        json!({"name": name, "action": "allow", "from": "any", "to": "any", "ports": [format!("tcp/{port}")]})
+    };
+    let firewall = json!({"mode": "off", "default": "deny", "rules": Vec::from_iter((1..=2000).map(rule))});
+    let pools = json!({"p1": {"transport": "storage"}});
+    let network = |number| json!({"name": format!("n{number}"), "pools": pools, "firewall": firewall});
+    let file = json!({"networks": Vec::from_iter(numbers.map(network))});
+    fs::write(setup.path("large.json"), file.to_string()).unwrap();
+    setup.ok("apply -f $DIR/large.json --wait committed --timeout 60s");
+}
+
+test!(exclusive_a_large_export_is_applied_or_comes_with_a_warning, |setup| {
+    setup.add_pool("p1", &["a"]);
+    add_large_firewalls(&setup, 0..7);
+    let export = setup.run("export");
+    assert_eq!(String::from_utf8_lossy(&export.stderr), "");
+    fs::write(setup.path("before.yaml"), &export.stdout).unwrap();
+    setup.ok("network update n0 --mtu 1300 --wait committed");
+    assert!(setup.ok("apply -f $DIR/before.yaml --wait committed --timeout 60s").contains("1 changed"));
+
+    // JSON takes more space.
+    add_large_firewalls(&setup, 7..9);
+    for words in ["export -o json", "export -o json --dir $DIR/all"] {
+        let notices = String::from_utf8(setup.run(words).stderr).unwrap();
+        assert!(notices.contains("warning: the export is larger than the 4 MiB"), "{words}: {notices}");
+    }
 });
 
 test!(a_leaving_host_is_kept_if_it_still_fits, |setup| {

@@ -15,7 +15,7 @@ class Limits(Case):
             expect(200, api.get("/v1/pools"))
 
     def test_large_bodies_are_refused(self):
-        for api, limit in (self.replica(), 65536), (self.proxy(), 1 << 20):
+        for api, limit in (self.replica(), 65536), (self.proxy(), 4 << 20):
             body = b" " * (limit + 1)
             for content in body, iter([body]):  # with and without Content-Length
                 self.assertIn(f"at most {limit} bytes", expect(413, api.post("/v1/pools", content=content))["detail"])

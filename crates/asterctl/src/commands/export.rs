@@ -15,6 +15,7 @@ use crate::{
     args::ConsistencyArgs,
     context::Context,
     exit::usage,
+    files::MAX_BYTES,
     output::{self, document::Document},
 };
 
@@ -74,13 +75,26 @@ impl Export {
         // The hosts of an XCP-ng pool come and go by themselves. Only a drain is an operator's decision.
         all.hosts.retain(|host| host.ovsdb.is_some() || host.standing == Some(Standing::Disabled));
         let sections = if self.only.is_empty() { Section::value_variants() } else { &self.only };
-        match &self.dir {
-            Some(dir) if dir != asterism_file::STDOUT => self.write_files(dir, &all, sections),
-            Some(_) | None => output::data(&self.render(&all, sections)?),
+        let bytes = match &self.dir {
+            Some(dir) if dir != asterism_file::STDOUT => self.write_files(dir, &all, sections)?,
+            Some(_) | None => {
+                let text = self.render(&all, sections)?;
+                output::data(&text)?;
+                text.len()
+            }
+        };
+        if bytes > MAX_BYTES {
+            output::warnings(&[format!(
+                "the export is larger than the {} MiB that `asterctl apply` reads at once; apply its \
+                 networks in several runs, without --prune",
+                MAX_BYTES >> 20
+            )]);
         }
+        Ok(())
     }
 
-    fn write_files(&self, dir: &Path, all: &Configuration, sections: &[Section]) -> Result<()> {
+    /// Returns the size of all files in bytes.
+    fn write_files(&self, dir: &Path, all: &Configuration, sections: &[Section]) -> Result<usize> {
         let path = |section: &Section| dir.join(format!("{section:?}.{:?}", self.output).to_lowercase());
         if let Some(existing) = sections.iter().map(path).find(|path| !self.overwrite && path.exists()) {
             return Err(usage(format!("{} exists; use --overwrite to replace it", existing.display())));
@@ -90,12 +104,14 @@ impl Export {
             asterism_file::check(&path, Existing::Replace)
                 .with_context(|| format!("writing {}", path.display()))?;
         }
+        let mut bytes = 0;
         for section in sections {
-            let path = path(section);
-            output::file(&path, self.render(all, &[*section])?.as_bytes(), Readers::All, Existing::Replace)?;
+            let (path, text) = (path(section), self.render(all, &[*section])?);
+            bytes += text.len();
+            output::file(&path, text.as_bytes(), Readers::All, Existing::Replace)?;
             output::notice(&format!("wrote {}", path.display()));
         }
-        Ok(())
+        Ok(bytes)
     }
 
     fn render(&self, all: &Configuration, sections: &[Section]) -> Result<String> {

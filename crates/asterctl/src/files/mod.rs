@@ -17,8 +17,8 @@ use asterism_model::config::{
 use asterism_model::pasted::Pasted;
 use serde::Deserialize;
 
-pub use self::passwords::default_variable;
 use self::{extensions::WithExtensions, read::Source};
+pub use self::{passwords::default_variable, read::MAX_BYTES};
 use crate::exit::usage;
 
 /// One YAML document. A section may be null, as it is when all of its entries are commented out.

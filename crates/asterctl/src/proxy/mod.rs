@@ -24,7 +24,7 @@ use crate::{connection::ConnectionArgs, exit::usage};
 pub use token::Token;
 
 /// The replicas' default for `limits.request_bytes`.
-const MAX_BODY_BYTES: usize = 1 << 20;
+const MAX_BODY_BYTES: usize = 4 << 20;
 /// Further connections wait. Event streams thus can't use up the requests that a replica allows by default.
 const MAX_CONNECTIONS: usize = 128;
 /// The pause after a failed accept, which usually means that file descriptors have run out.

@@ -41,7 +41,8 @@ impl Default for Limits {
         Self {
             connections: ConnectionLimits { total: 1024, per_address: 128 },
             requests: 256,
-            request_bytes: 1 << 20,
+            // As much as `asterctl apply` reads.
+            request_bytes: 4 << 20,
             writes_per_second: 1000,
         }
     }

@@ -84,6 +84,7 @@ fn open(testbed: &mut Testbed) -> Result<StepResult> {
     testbed.lab.create_network(BLUE, &[1, 2], &["--wait", "verified"])?;
     testbed.add_vms(BLUE, testbed.lab.host_names())?;
     testbed.probe_all()?;
+    testbed.lab.wait_until_unwritten(TIMEOUT)?;
     let before = testbed.before()?;
     let versions = testbed.lab.asterctl_ok(&["upgrade", "status"])?;
     testbed.check_untouched(&before).map(|step| step.note(versions.trim_end().replace('\n', "\n   ")))
@@ -117,6 +118,7 @@ fn add_features(testbed: &mut Testbed) -> Result<StepResult> {
 }
 
 fn find_leaks(testbed: &Testbed, forbidden: &LeakProbe, since: Instant) -> Result<StepResult> {
+    testbed.lab.wait_until_unwritten(TIMEOUT)?;
     let (step, leaks) = (testbed.check_untouched(&testbed.before()?)?, forbidden.since(since));
     let text = format!("{} forbidden packets arrived in {} rounds", leaks.len(), forbidden.rounds());
     Ok(step.invariant(leaks.is_empty(), || text.clone()).note(text))
@@ -189,6 +191,7 @@ fn finalize(testbed: &mut Testbed) -> Result<StepResult> {
 /// Starts the older version after finalization. It must exit, and the newer version must still run on its
 /// data.
 fn start_left_behind(testbed: &mut Testbed, older: &Path, newer: &Path) -> Result<StepResult> {
+    testbed.lab.wait_until_unwritten(TIMEOUT)?;
     let before = testbed.before()?;
     let controller = testbed.lab.controller_mut(LEFT_BEHIND)?;
     controller.stop()?;

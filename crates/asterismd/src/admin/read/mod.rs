@@ -158,7 +158,10 @@ impl Reader {
         let verdicts = shown.leading.as_ref().map(|leading| self.verdicts(&view.state, leading));
         let networks = convert::list_networks(&view.state, request.network.as_ref())?;
         let sharers = convert::Sharers::of(&view.state);
-        let inventory = shown.leading.as_ref().map(|leading| Inventory::of(&view.state, leading, false));
+        let mut inventory = shown.leading.as_ref().map(|leading| Inventory::of(&view.state, leading, false));
+        if let [only] = networks[..] {
+            inventory = inventory.map(|all| all.within(only));
+        }
         let topologies = networks.into_iter().map(|network| {
             let mut topology = convert::topology(&view.state, network);
             topology.still_open = live::still_open(&view.state, shown.leading.as_ref(), network.id);

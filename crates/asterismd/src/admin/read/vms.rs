@@ -6,7 +6,9 @@ use std::{
 };
 
 use asterism_api::{ApiError, convert, v1};
-use asterism_model::{Host, HostId, NetworkId, NetworkState, history::Outage, observed::is_local_id};
+use asterism_model::{
+    Host, HostId, NetworkId, NetworkState, PrivateNetwork, history::Outage, observed::is_local_id,
+};
 use asterism_planner::{
     LaneStatus, SessionEvidence,
     vms::{Directory, VmPort, last_ports, ports, stranded},
@@ -100,6 +102,14 @@ impl<'a> Inventory<'a> {
     pub(super) fn of(state: &'a NetworkState, leading: &'a LeadingView, is_for_one_host: bool) -> Self {
         let meters = Meters::of(leading, is_for_one_host);
         Self { state, leading, meters, directory: OnceCell::new(), by_network: OnceCell::new() }
+    }
+
+    /// Reads only the hosts in the pools of this network. That is enough for its topology.
+    pub(super) fn within(self, network: &PrivateNetwork) -> Self {
+        let hosts = self.state.hosts_in_pools_of(network).into_iter();
+        let all = hosts.filter_map(|host| self.leading.lane(host.id)).flat_map(ports);
+        let of_network = all.filter(|port| port.network == network.id).collect();
+        Self { by_network: BTreeMap::from([(network.id, of_network)]).into(), ..self }
     }
 
     pub(super) fn add_to_host(&self, lane: &'a LaneStatus, is_detailed: bool, host: &mut v1::Host) {

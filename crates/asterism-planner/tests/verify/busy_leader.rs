@@ -107,3 +107,49 @@ fn few_hosts_get_a_new_network_at_a_time_and_a_repair_does_not_wait_for_them() {
     world.settle();
     assert!(found(&world, None).problems.iter().all(|it| it.severity == Severity::Note));
 }
+
+/// A new dual network whose second pool, with h49 to h51, is the last in the queue.
+fn long_rollout() -> World {
+    let pool = |host| if host <= 48 { "large" } else { "small" };
+    let hosts =
+        String::from_iter((1..=51).map(|host| format!("host {}/h{host} 10.0.0.{host}\n", pool(host))));
+    let mut world = World::of(&format!("pool large\npool small\n{hosts}"));
+    world.elect();
+    world.settle();
+    world.operate("network new large small resilience=dual");
+    world
+}
+
+#[test]
+fn a_bond_starts_on_its_first_uplink_however_long_its_host_has_waited_for_the_network() {
+    let (mut world, center, leaf) = (long_rollout(), HostId(49), HostId(51));
+    world.set_link_cut(leaf, center, true);
+    for _ in 0..4 {
+        assert!(hold_orders(&mut world).last() < Some(&center), "a standby waits for its turn too");
+        world.pass(SECOND);
+    }
+    pass(&mut world, 1);
+    assert_eq!(world.active_uplink(NetworkId(1), leaf), None);
+    world.set_link_cut(leaf, center, false);
+    world.follow_bonds();
+    assert_eq!(world.active_uplink(NetworkId(1), leaf), Some(center));
+    world.settle();
+    world.check_healed();
+}
+
+#[test]
+fn a_network_that_hosts_get_in_turns_is_flushed_only_after_the_last_turn() {
+    let (mut world, leaf, mut writes) = (long_rollout(), HostId(3), 0);
+    for _ in 0..400 {
+        hold_orders(&mut world);
+        // One slow write after the other.
+        if let Some(next @ Delivery::Message(at)) = world.deliverable().first().copied() {
+            writes += u32::from(matches!(world.messages[at], Message::Order { host, .. } if host == leaf));
+            world.deliver(next);
+        }
+        world.pass(SECOND / 40);
+    }
+    assert_eq!(writes, 3, "its tunnels, a flush, and the second flush");
+    world.settle();
+    world.check_healed();
+}

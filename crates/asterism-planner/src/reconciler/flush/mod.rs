@@ -48,6 +48,8 @@ pub struct Flushes {
     jobs: BTreeMap<HostId, BTreeMap<NetworkId, Jobs>>,
     /// When the VMs behind a gateway last needed an announcement. Damped flaps do not count.
     unannounced_since: BTreeMap<NetworkId, Tick>,
+    /// Until when the first tunnels of a network come up, if its hosts had to wait for their turns.
+    building_until: BTreeMap<NetworkId, Tick>,
     /// How many jobs were queued.
     count: u64,
 }
@@ -133,8 +135,13 @@ impl Flushes {
     /// Makes jobs of the triggers that are due.
     pub fn step(&mut self, context: &Context, lanes: &mut Lanes, now: Tick) {
         let due = Vec::from_iter(self.triggers.extract_if(.., |_, due| *due <= Due::At(now)));
+        self.building_until.retain(|_, until| now < *until);
         for (trigger @ Trigger { network, cause }, _) in due {
-            if cause.is_new_path() && is_being_built(&context.state, lanes, network) {
+            if cause.is_new_path() && has_queued_host(&context.state, lanes, network) {
+                self.building_until.insert(network, now + timing::BFD_START);
+            }
+            // Each tunnel that comes up would cause another flush of all hosts.
+            if cause.is_new_path() && self.building_until.contains_key(&network) {
                 self.schedule(trigger, Due::At(now + timing::RELEARNING));
                 continue;
             }
@@ -223,15 +230,10 @@ impl Flushes {
     }
 }
 
-/// Whether a host waits for its turn to get its first tunnels. Each would cause another flush of all.
-fn is_being_built(state: &NetworkState, lanes: &Lanes, network: NetworkId) -> bool {
-    let hosts = state.network_or_trunk(network).into_iter().flat_map(|owner| state.participants_of(owner));
-    let mut waiting =
-        hosts.filter_map(|host| lanes.get(host.id)).filter(|it| it.has_deferred() && it.is_ready());
-    waiting.any(|lane| {
-        !lane.evidence().blocked_networks.contains_key(&network)
-            && lane.picture().is_some_and(|picture| picture.ports_of(network).next().is_none())
-    })
+/// Whether a host waits for its turn to get its first tunnels.
+fn has_queued_host(state: &NetworkState, lanes: &Lanes, network: NetworkId) -> bool {
+    let mut hosts = state.network_or_trunk(network).into_iter().flat_map(|it| state.participants_of(it));
+    hosts.any(|host| lanes.awaits_first_tunnels(host.id, network))
 }
 
 fn send_jobs(lanes: &Lanes, view: View<'_>, jobs: &mut Jobs, holds_beacons: bool, found: &mut Difference) {

@@ -119,6 +119,11 @@ impl Lanes {
         self.get(host).is_some_and(|lane| lane.evidence().answers())
     }
 
+    /// See [`Lane::awaits_first_tunnels`].
+    pub fn awaits_first_tunnels(&self, host: HostId, network: NetworkId) -> bool {
+        self.get(host).is_some_and(|lane| lane.awaits_first_tunnels(network))
+    }
+
     /// Whether a host has lost both its session and its tunnels. Without a peer that answers, its own last
     /// report counts.
     pub fn has_vanished(&self, host: HostId) -> bool {

@@ -106,7 +106,10 @@ impl Steering {
             };
             let (had, have) = (changed_rows(&before), changed_rows(&after));
             for (host, _) in had.symmetric_difference(&have) {
-                lanes.invalidate(Stale::Networks(*host, Scope::of(network)));
+                // It gets the drains together with its tunnels, and keeps its place in the queue.
+                if !lanes.awaits_first_tunnels(*host, network) {
+                    lanes.invalidate(Stale::Networks(*host, Scope::of(network)));
+                }
             }
             // A host whose move is due waits for the end of another one.
             match after.values().filter_map(Move::deadline).filter(|at| *at > now).min() {

@@ -2,6 +2,7 @@
 //!
 //! | step | the bond | drained | ends when |
 //! |---|---|---|---|
+//! | queued | or its first uplink waits for the network | all but the first | both have had their turn |
 //! | starting | has no uplink yet | all but the first | the first is up |
 //! | joining | has its first uplink | those that are not up yet | they are up |
 //! | waiting | is on a detour | none | the better uplink has worked long enough |
@@ -42,6 +43,7 @@ pub struct Move {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Step {
+    Queued,
     Starting,
     Joining,
     /// The first uplink did not come up in time, nor has any other.
@@ -91,7 +93,7 @@ impl Move {
 
     pub fn wait(&self) -> Wait {
         let what = match self.step {
-            Step::Starting | Step::Overdue => "this first uplink to come up",
+            Step::Queued | Step::Starting | Step::Overdue => "this first uplink to come up",
             Step::Joining => "its other uplinks to come up beside this one",
             Step::Stuck => "a working path before its bond returns to this uplink",
             Step::Waiting | Step::OnPatch => "this uplink to stay up before its bond returns to it",
@@ -186,7 +188,18 @@ impl Situation<'_> {
         if has(BfdState::Up) || !self.fabric.is_calm() || !self.has_switch(host.id) || !is_expected {
             return None;
         }
-        match bond.filter(|bond| bond.to == first && matches!(bond.step, Step::Starting | Step::Overdue)) {
+        let begin = |step, time| Move {
+            drained: self.others(host, first),
+            ..Move::new(step, first, self.now + time)
+        };
+        // The start would be over before the tunnel exists, and the bond would take a detour.
+        if [host.id, first].into_iter().any(|end| self.lanes.awaits_first_tunnels(end, self.network)) {
+            return Some(begin(Step::Queued, timing::ROLLOUT_TURN));
+        }
+        let starting = || begin(Step::Starting, timing::BOND_START + self.interval(host.id, first) * 2);
+        let is_start = |bond: &&Move| matches!(bond.step, Step::Queued | Step::Starting | Step::Overdue);
+        match bond.filter(|bond| bond.to == first).filter(is_start) {
+            Some(bond) if bond.step == Step::Queued => Some(starting()),
             Some(bond) if bond.until <= self.now => Some(Move::new(Step::Overdue, first, bond.until)),
             Some(bond) => Some(Move { drained: self.others(host, first), ..bond.clone() }),
             // A tunnel without a reported state may work.
@@ -195,21 +208,14 @@ impl Situation<'_> {
             {
                 None
             }
-            None => {
-                let starting = Move::new(
-                    Step::Starting,
-                    first,
-                    self.now + timing::BOND_START + self.interval(host.id, first) * 2,
-                );
-                Some(Move { drained: self.others(host, first), ..starting })
-            }
+            None => Some(starting()),
         }
     }
 
     /// Keeps the drains of a start until their sessions are up. A switch that ends a drain earlier announces
     /// fast packets, but sends the next one after a second. The session then comes up, and fails at once.
     fn join(&self, host: HostId, its: View<'_>, bond: &Move) -> Option<Move> {
-        let goes_on = matches!(bond.step, Step::Starting | Step::Joining)
+        let goes_on = matches!(bond.step, Step::Queued | Step::Starting | Step::Joining)
             && bond.until > self.now
             && self.fabric.is_calm()
             && its.link(bond.to) == Some(BfdState::Up);

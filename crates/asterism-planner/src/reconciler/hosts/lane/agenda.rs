@@ -43,6 +43,14 @@ impl Lane {
         !self.deferred.is_empty()
     }
 
+    /// Whether the host waits for its turn to get its first tunnels of this network.
+    pub fn awaits_first_tunnels(&self, network: NetworkId) -> bool {
+        self.deferred.contains(network)
+            && self.is_ready()
+            && !self.evidence().blocked_networks.contains_key(&network)
+            && self.picture().is_some_and(|picture| picture.ports_of(network).next().is_none())
+    }
+
     pub fn admit_deferred(&mut self, now: Tick) {
         if self.has_deferred() {
             self.admitted_at = now;

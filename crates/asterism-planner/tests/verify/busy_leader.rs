@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use asterism_model::{HostId, NetworkId};
-use asterism_planner::{Event, verify::Severity};
+use asterism_planner::{Event, timing, verify::Severity};
 use asterism_testkit::{Delivery, World, world::Message};
 
 use super::{found, world};
@@ -139,17 +139,22 @@ fn a_bond_starts_on_its_first_uplink_however_long_its_host_has_waited_for_the_ne
 
 #[test]
 fn a_network_that_hosts_get_in_turns_is_flushed_only_after_the_last_turn() {
-    let (mut world, leaf, mut writes) = (long_rollout(), HostId(3), 0);
+    let (mut world, leaf, mut writes) = (long_rollout(), HostId(3), Vec::new());
     for _ in 0..400 {
         hold_orders(&mut world);
         // One slow write after the other.
         if let Some(next @ Delivery::Message(at)) = world.deliverable().first().copied() {
-            writes += u32::from(matches!(world.messages[at], Message::Order { host, .. } if host == leaf));
+            let is_for_leaf = matches!(world.messages[at], Message::Order { host, .. } if host == leaf);
+            writes.extend(is_for_leaf.then_some(world.now));
             world.deliver(next);
         }
         world.pass(SECOND / 40);
     }
-    assert_eq!(writes, 3, "its tunnels, a flush, and the second flush");
+    let [_bridge, _tunnels, first_flush, _after_last_change, _repetition] = writes[..] else {
+        panic!("expected one series of flushes: {writes:?}")
+    };
+    let last_turn = world.leader().reconciler.lanes().last().unwrap().admitted_at.unwrap();
+    assert!(first_flush + timing::RELEARNING >= last_turn + timing::BFD_START, "{writes:?}, {last_turn:?}");
     world.settle();
     world.check_healed();
 }

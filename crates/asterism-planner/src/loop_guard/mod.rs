@@ -22,7 +22,8 @@
 //! **Why this ends.** In a topology that follows from the choices, a path leads up from uplink to uplink
 //! toward the root and then down, but never up again, since a host does not forward frames from one uplink to
 //! another. Such a path never returns to a host, so nothing is withheld in a network at rest. No loop goes
-//! through a host with one port, so leaves never wait.
+//! through a host with one port, so leaves never wait. A decision is not taken again while its layout is in
+//! the ledger, even if a switch that hangs has not applied it: all later decisions have allowed for it.
 //!
 //! **Meshes.** All protected ports of a host count as one port. A host of a mesh has no other, so it never
 //! waits and is in no loop. Probes share this port with the uplinks: a path that arrives over one continues
@@ -243,8 +244,13 @@ impl Ledger {
     /// Whether the host has just the wanted layout, and got it by a decision. Only an unexpected change could
     /// have put it into a loop since, so nothing would be withheld.
     pub fn has_permitted(&self, network: NetworkId, host: HostId, wanted: &Layout) -> bool {
-        self.permitted.get(&network).and_then(|hosts| hosts.get(&host)) == Some(wanted)
-            && self.within(network).layouts(host) == std::slice::from_ref(wanted)
+        self.last_permitted(network, host) == Some(wanted) && self.within(network).layouts(host).len() == 1
+    }
+
+    /// The layout of the last decision about the host, if it may still have it.
+    fn last_permitted(&self, network: NetworkId, host: HostId) -> Option<&Layout> {
+        let layout = self.permitted.get(&network)?.get(&host)?;
+        self.within(network).layouts(host).contains(layout).then_some(layout)
     }
 
     /// Whether a loop might go through `host` if it had these tunnels.
@@ -274,14 +280,15 @@ impl Ledger {
             .map(|(peer, want)| (*want, *peer))
             .collect();
         let peers: BTreeSet<HostId> = live.iter().map(|(_, peer)| *peer).collect();
-        let decision = Decision { shown: its.layouts(host), wanted };
+        let before = self.last_permitted(network, host).map_or(its.layouts(host), std::slice::from_ref);
+        let decision = Decision { before, wanted };
         if !decision.passes_on(&peers) {
             return BTreeSet::new();
         }
         // No loop goes through a host with one port, which excludes most peers at once.
         let passes_on = |peer: &HostId| its.holder(*peer).is_some_and(Holder::passes_on);
         let there: BTreeSet<HostId> =
-            peers.iter().copied().filter(|peer| decision.shows(*peer) && passes_on(peer)).collect();
+            peers.iter().copied().filter(|peer| its.has(host, *peer) && passes_on(peer)).collect();
         let (may_be_in_loop, sets_apart) = (decision.passes_on(&there), decision.sets_any_apart(&peers));
         if !may_be_in_loop && !sets_apart {
             return BTreeSet::new();
@@ -372,8 +379,8 @@ impl<'a> Within<'a> {
 
 /// What a host has, and what it should have.
 struct Decision<'a> {
-    /// Several while an answer is outstanding.
-    shown: &'a [Layout],
+    /// The layout of the last decision. Without one, all that the host may have.
+    before: &'a [Layout],
     wanted: &'a Layout,
 }
 
@@ -384,27 +391,22 @@ impl Decision<'_> {
         ports.next().is_some_and(|first| ports.any(|port| port != first))
     }
 
-    /// Whether the host has, or may have, the tunnel.
-    fn shows(&self, peer: HostId) -> bool {
-        self.shown.iter().any(|shown| shown.contains(peer))
-    }
-
     /// Whether the host would forward frames between these tunnels, but does not do so now.
     fn sets_apart(&self, one: HostId, other: HostId) -> bool {
-        let are_apart = !self.shown.is_empty() && self.shown.iter().all(|shown| shown.separates(one, other));
+        let are_apart = !self.before.is_empty() && self.before.iter().all(|it| it.separates(one, other));
         self.wanted.separates(one, other) && !are_apart
     }
 
     /// Whether there are two such tunnels: one is new beside another port, or a port is split.
     fn sets_any_apart(&self, peers: &BTreeSet<HostId>) -> bool {
-        let [shown] = self.shown else { return true };
-        if shown == self.wanted {
+        let [before] = self.before else { return true };
+        if before == self.wanted {
             return false;
         }
         let mut parts: BTreeMap<HostId, HostId> = BTreeMap::new();
-        peers.iter().any(|peer| match (shown.port_of(*peer), self.wanted.port_of(*peer)) {
+        peers.iter().any(|peer| match (before.port_of(*peer), self.wanted.port_of(*peer)) {
             (None, _) | (_, None) => true,
-            (Some(shown), Some(wanted)) => *parts.entry(shown).or_insert(wanted) != wanted,
+            (Some(before), Some(wanted)) => *parts.entry(before).or_insert(wanted) != wanted,
         })
     }
 }

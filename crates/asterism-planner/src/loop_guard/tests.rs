@@ -208,6 +208,33 @@ fn the_standby_waits_for_the_old_center_to_turn_its_port() {
     check_ports(&sent, 4, &swapped, &keep(&[1, 2, 3, 5]), &[3]);
 }
 
+/// A path from 3 may pass 5 twice, so 3 waits for a port of 5 that 5 itself may get. If 3 gave up its tunnel,
+/// 5 would give up that port to make room, and both would be written without end.
+#[test]
+fn a_permitted_tunnel_stays_while_its_switch_hangs() {
+    let (applied, written) = (ports(&[1]), ports(&[1, 5]));
+    let standby = layouts(&[&[1, 3], &[4]]);
+    let wants = [(1, Want::Lead), (5, Want::Keep)];
+    let before = || ledger(&[(1, &[3, 5]), (3, &[1]), (5, &[3])]);
+
+    let mut permitted = before();
+    permitted.add(h(3), &written);
+    permitted.learn(h(3), Certainty::Switch, [&written, &applied]);
+    permitted.add(h(5), &standby);
+    check(&permitted, 3, &wants, &[]);
+
+    let mut edited = before();
+    edited.learn(h(3), Certainty::Switch, [&written, &applied]);
+    edited.add(h(5), &standby);
+    check(&edited, 3, &wants, &[5]);
+
+    let mut refused = before();
+    refused.add(h(3), &written);
+    refused.learn(h(3), Certainty::Switch, [&applied]);
+    refused.add(h(5), &standby);
+    check(&refused, 3, &wants, &[5]);
+}
+
 #[test]
 fn a_host_with_one_port_never_waits() {
     let nothing_known = Ledger::default();

@@ -23,6 +23,9 @@ LINTERS := shellcheck python3-venv
 # The number of cases of each property test in `make test`. Empty: as many as the test asks for, mostly 256.
 PROPTEST_CASES ?= 32
 
+# Bash would start its own timer, which has the same name, at this value.
+unexport SECONDS
+
 # The cargo profile of the programs in packages. PROFILE=dev is quicker, for trying the packages.
 PROFILE := dist
 PACKAGED := $(or $(CARGO_TARGET_DIR),target)/$(patsubst dev,debug,$(PROFILE))

@@ -22,8 +22,8 @@
 //! **Why this ends.** In a topology that follows from the choices, a path leads up from uplink to uplink
 //! toward the root and then down, but never up again, since a host does not forward frames from one uplink to
 //! another. Such a path never returns to a host, so nothing is withheld in a network at rest. No loop goes
-//! through a host with one port, so leaves never wait. A decision is not taken again while its layout is in
-//! the ledger, even if a switch that hangs has not applied it: all later decisions have allowed for it.
+//! through a host with one port, so leaves never wait. The last decision about a host stands, even if its
+//! switch hangs, until a host shows something unexpected: all later decisions have allowed for its layout.
 //!
 //! **Meshes.** All protected ports of a host count as one port. A host of a mesh has no other, so it never
 //! waits and is in no loop. Probes share this port with the uplinks: a path that arrives over one continues

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     CompactString, NetworkId, NetworkState, PortRemoval, PrivateNetwork, Topology,
     gateway::TAGS,
-    target::{MAX_ID, base36},
+    target::{MAX_ID, base36, from_base36},
 };
 
 /// The bytes that the tag adds to each frame.
@@ -97,17 +97,17 @@ impl Side {
     /// The name of this end. Both names change with the trunk: if a patch port stays while its peer moves to
     /// another bridge, Open vSwitch often leaves the two unconnected.
     pub fn name(self, member: NetworkId, trunk: NetworkId) -> CompactString {
-        self.prefix(member).chain(base36(trunk.0)).collect()
+        self.letters().chars().chain(base36(member.0)).chain(['-']).chain(base36(trunk.0)).collect()
     }
 
     /// Whether this end of a link to any trunk has that name.
     pub fn is_named(self, member: NetworkId, name: &str) -> bool {
-        name.starts_with(CompactString::from_iter(self.prefix(member)).as_str())
+        let ids = name.strip_prefix(self.letters()).and_then(|ids| ids.split_once('-'));
+        ids.and_then(|(member, _trunk)| from_base36(member)) == Some(member.0)
     }
 
-    fn prefix(self, member: NetworkId) -> impl Iterator<Item = char> {
-        let letters = if self == Self::Member { "am" } else { "aq" };
-        letters.chars().chain(base36(member.0)).chain(['-'])
+    fn letters(self) -> &'static str {
+        if self == Self::Member { "am" } else { "aq" }
     }
 }
 

@@ -197,7 +197,9 @@ pub fn is_ours(row: &Row) -> bool {
 /// The network of one of our rows; also `None` if our key is not a network id.
 pub(crate) fn network(row: &Row) -> Option<NetworkId> {
     let text = row.get("external_ids", NETWORK_KEY)?;
-    text.parse().ok().map(NetworkId).filter(|network| network.0.to_string() == text)
+    // We write no sign and no leading zero.
+    let is_plain = text == "0" || !text.starts_with(['+', '0']);
+    text.parse().ok().filter(|_| is_plain).map(NetworkId)
 }
 
 /// The network that a bridge carries, and whose it is: ours by our key, its pool's by the pool's key and the
@@ -411,5 +413,24 @@ pub(crate) fn bfd_state(row: &Row) -> BfdState {
         (Some("up"), Some(_), _) => BfdState::Drained,
         (Some(_), _, Some("0") | None) => BfdState::Unknown,
         (Some(_), _, Some(_)) => BfdState::Down,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::{schema::ColumnKind, value::map_json};
+
+    #[test]
+    fn only_an_id_as_we_write_it_names_a_network() {
+        let named = |text: &str| {
+            let row = json!({"external_ids": map_json([(NETWORK_KEY, text)])});
+            let columns = [("external_ids", ColumnKind::Several)].into();
+            network(&Row::read(&columns, row.as_object().unwrap()).unwrap())
+        };
+        assert_eq!(["0", "70"].map(named), [0, 70].map(|id| Some(NetworkId(id))));
+        assert_eq!(["", "00", "07", "+7", "-7", "7 ", "4294967296"].map(named), [None; 7]);
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use asterism_model::{
     BridgeOwner, LinkEnd, NetworkId, Qinq, RowUuid, TrunkLink,
     firewall_rows::is_tunnel_bridge,
-    target::bridge_name,
+    target::bridge_network,
     trunk::{Side, is_trunk, tag_of},
 };
 
@@ -57,7 +57,8 @@ pub(crate) fn trunk_links(replica: &Replica) -> BTreeMap<NetworkId, TrunkLink> {
 
 /// The network whose link this port belongs to, whether it is correct or not.
 pub(crate) fn member_of_end(port: &Row) -> Option<NetworkId> {
-    network(port).filter(|id| Side::BOTH.iter().any(|side| side.is_named(*id, port.text("name"))))
+    let name = port.text("name");
+    network(port).filter(|id| Side::BOTH.iter().any(|side| side.is_named(*id, name)))
 }
 
 fn correct_trunk(replica: &Replica, member: NetworkId, ends: &[End<'_>]) -> Option<NetworkId> {
@@ -81,7 +82,7 @@ fn correct_trunk(replica: &Replica, member: NetworkId, ends: &[End<'_>]) -> Opti
 /// The network or trunk whose main bridge this is.
 pub(crate) fn holder(bridge: &Row) -> Option<NetworkId> {
     let (id, owner) = carried(bridge)?;
-    (owner == BridgeOwner::Adopted || bridge.text("name") == bridge_name(id)).then_some(id)
+    (owner == BridgeOwner::Adopted || bridge_network(bridge.text("name")) == Some(id)).then_some(id)
 }
 
 pub(crate) fn is_untagged(replica: &Replica, bridge: &Row, port: &Row) -> bool {

@@ -20,5 +20,6 @@ mod state_version;
 mod target;
 mod text;
 mod text_map;
+mod trunk;
 mod tunnel_kind;
 mod xapi;

@@ -80,6 +80,14 @@ enum HostPath {
     Pending { since: Tick },
 }
 
+/// One end of a path. Looking up a host costs more than judging the path, so it is done once.
+#[derive(Clone, Copy)]
+struct PathEnd<'a> {
+    host: HostId,
+    pool: Option<PoolId>,
+    seen: Option<&'a HostEvidence>,
+}
+
 struct Judge<'a> {
     state: &'a NetworkState,
     evidence: &'a Evidence,
@@ -102,18 +110,9 @@ impl Judge<'_> {
     /// reports it as up after a while has sent nothing since: its switch is dead, or the host is dead and its
     /// session has not ended yet.
     fn find_stale(&mut self) {
-        for (host, its) in &self.evidence.hosts {
-            let SessionEvidence::Up { since: connected } = its.session else { continue };
-            // A tunnel that returns is up at one end first, so the contradiction must last.
-            let contradicted = |(peer, path): (&HostId, &Path)| {
-                let Path::Up { since: up } = *path else { return None };
-                let far = self.evidence.hosts.get(peer).filter(|far| far.answers())?;
-                let Path::Down { since } = *far.paths.get(host)? else { return None };
-                Some(since.max(connected).max(up))
-            };
-            let first = its.paths.iter().filter_map(contradicted).min();
-            if first.is_some_and(|since| self.has_passed(since + self.timeouts.death)) {
-                self.stale.insert(*host);
+        for (host, since) in contradicted(self.evidence) {
+            if self.has_passed(since + self.timeouts.death) {
+                self.stale.insert(host);
             }
         }
         // A host whose only live peers are outdated ones would report them as down too, if it could.
@@ -154,7 +153,7 @@ impl Judge<'_> {
     fn discount_other_pools(&mut self) {
         let mut all = std::mem::take(&mut self.reports);
         for (host, reports) in all.iter_mut().filter(|(_, it)| it.lost > it.lost_inside) {
-            let own = self.evidence.hosts.get(host).into_iter().flat_map(|its| &its.paths);
+            let own = self.evidence.hosts.get(host).into_iter().flat_map(|its| its.paths.iter());
             let mut up = own.filter(|(_, path)| matches!(path, Path::Up { .. }));
             let connects =
                 reports.up_inside > 0 || up.any(|(peer, _)| self.state.pool_link(*host, *peer).is_none());
@@ -178,19 +177,22 @@ impl Judge<'_> {
     /// Merges the reports of both ends for each pair of hosts with a tunnel.
     fn collect_reports(&mut self) {
         for (one, its) in self.evidence.hosts.iter().filter(|(_, its)| its.answers()) {
-            for (other, path) in &its.paths {
-                let far = self.evidence.hosts.get(other).filter(|far| far.answers());
+            let near_end = PathEnd { host: *one, pool: self.state.pool_of(*one), seen: Some(its) };
+            for (other, path) in its.paths.iter() {
+                let seen = self.evidence.hosts.get(other);
+                let far = seen.filter(|far| far.answers());
                 let far_path = far.and_then(|far| far.paths.get(one));
                 if far_path.is_some() && other < one {
                     // Already merged from the other end.
                     continue;
                 }
+                let far_end = PathEnd { host: *other, pool: self.state.pool_of(*other), seen };
                 match (far, far_path) {
                     (Some(far), Some(&far_path)) => {
                         let reports = (far.discount(far_path, *path), its.discount(*path, far_path));
                         if let Some(host_path) = self.merge(reports.0, reports.1) {
-                            self.record(*one, *other, &host_path);
-                            self.record(*other, *one, &host_path);
+                            self.record(near_end, far_end, &host_path);
+                            self.record(far_end, near_end, &host_path);
                         }
                     }
                     // The other end answers and has no port, so this BFD state follows from our own change.
@@ -198,7 +200,7 @@ impl Judge<'_> {
                     // The reporting host may be dead as well: its last report does not count for itself.
                     (None, _) => {
                         if let Some(host_path) = one_sided(*path) {
-                            self.record(*other, *one, &host_path);
+                            self.record(far_end, near_end, &host_path);
                         }
                     }
                 }
@@ -229,10 +231,10 @@ impl Judge<'_> {
         })
     }
 
-    /// Records what a path shows about one of its ends.
-    fn record(&mut self, host: HostId, peer: HostId, host_path: &HostPath) {
-        let of_peer = self.evidence.hosts.get(&peer).filter(|its| its.answers());
-        let is_news = match (host_path, self.evidence.hosts.get(&host).map(|seen| &seen.session)) {
+    /// Records what a path shows about one of its ends. The host at the other end answers.
+    fn record(&mut self, end: PathEnd<'_>, other_end: PathEnd<'_>, host_path: &HostPath) {
+        let (host, peer) = (end.host, other_end.host);
+        let is_news = match (host_path, end.seen.map(|seen| &seen.session)) {
             // A tunnel that was down long before the session ended does not explain the end of the session.
             (HostPath::Lost { since: lost }, Some(SessionEvidence::Down { since, .. })) => {
                 *lost + self.timeouts.silence >= *since
@@ -243,7 +245,8 @@ impl Judge<'_> {
             )
             | (HostPath::Up { .. } | HostPath::Pending { .. }, _) => true,
         };
-        let (is_witness, link) = (self.is_witness(peer), self.state.pool_link(host, peer));
+        let is_witness = !self.stale.contains(&peer);
+        let link = end.pool.zip(other_end.pool).and_then(|(one, other)| PoolLink::between(one, other));
         let reports = self.reports.entry(host).or_default();
         match *host_path {
             HostPath::Up { since } if is_witness => {
@@ -259,7 +262,7 @@ impl Judge<'_> {
                 reports.lost_inside += usize::from(link.is_none());
                 reports.lost_since = reports.lost_since.max(since);
                 reports.agreeing_since =
-                    reports.agreeing_since.max(of_peer.and_then(|its| its.agreeing_since));
+                    reports.agreeing_since.max(other_end.seen.and_then(|its| its.agreeing_since));
                 reports.last_peer = Some(peer);
             }
             HostPath::Lost { .. } => {}
@@ -379,6 +382,25 @@ impl Judge<'_> {
         }
         has
     }
+}
+
+/// The hosts that report a tunnel as up which its other end reports as down, and since when. A tunnel that
+/// returns is up at one end first, so only a lasting contradiction counts.
+fn contradicted(evidence: &Evidence) -> BTreeMap<HostId, Tick> {
+    let mut found = BTreeMap::new();
+    for (peer, far) in evidence.hosts.iter().filter(|(_, far)| far.answers()) {
+        for (host, path) in far.paths.iter() {
+            if let Path::Down { since: down } = *path
+                && let Some(its) = evidence.hosts.get(host)
+                && let SessionEvidence::Up { since: connected } = its.session
+                && let Some(&Path::Up { since: up }) = its.paths.get(peer)
+            {
+                let since = down.max(connected).max(up);
+                found.entry(*host).and_modify(|first| *first = since.min(*first)).or_insert(since);
+            }
+        }
+    }
+    found
 }
 
 /// The other end does not answer.

@@ -121,6 +121,15 @@ impl<'a> Faults<'a> {
     }
 }
 
+/// Whether any fault can be present. This costs far less than finding them.
+pub(super) fn may_have_faults(evidence: &Evidence) -> bool {
+    evidence.hosts.values().any(|seen| {
+        !seen.answers()
+            || seen.given_up.is_some()
+            || seen.paths.values().any(|path| !matches!(path, Path::Up { .. }))
+    })
+}
+
 /// The faults that explain why tunnels between two pools are down.
 pub(super) fn causes_of(link: PoolLink) -> [Fault; 3] {
     let [one, other] = link.pools().map(Fault::Unreachable);
@@ -142,7 +151,7 @@ fn expected_links(state: &NetworkState, links: &Links, faults: &BTreeSet<Fault>)
 fn links(evidence: &Evidence, timeouts: &HealthTimeouts, now: Tick) -> Links {
     let mut links = Links::new();
     for (host, seen) in evidence.hosts.iter().filter(|(_, seen)| seen.answers()) {
-        for (peer, path) in &seen.paths {
+        for (peer, path) in seen.paths.iter() {
             let Some(far) = evidence.hosts.get(peer) else { continue };
             let its_own = far.paths.get(host).filter(|_| far.answers());
             let link = match its_own.map_or(*path, |own| far.discount(*own, *path)) {

@@ -4,12 +4,15 @@
 
 mod faults;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cell::LazyCell,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use asterism_model::{NetworkState, history::Fault};
 
 use crate::{Evidence, FlapDamping, HealthTimeouts, Tick, timing};
-use faults::{Faults, causes_of};
+use faults::{Faults, causes_of, may_have_faults};
 
 /// While this many outages last, further links are not recorded. A split mesh can have far more.
 const MAX_LINKS: usize = 200;
@@ -46,7 +49,8 @@ impl OutageTracker {
         timeouts: &HealthTimeouts,
         now: Tick,
     ) -> Vec<(Fault, OutageChange)> {
-        let faults = Faults::of(state, evidence, timeouts, now);
+        let faults = LazyCell::new(|| Faults::of(state, evidence, timeouts, now));
+        let present = may_have_faults(evidence).then(|| faults.present.keys()).into_iter().flatten();
         let open: BTreeSet<Fault> = state.history().outages.iter().map(|outage| outage.fault).collect();
         let exists = |fault: &Fault| exists(state, *fault);
         let is_known = |fault: &Fault| faults.present.contains_key(fault) || open.contains(fault);
@@ -55,7 +59,7 @@ impl OutageTracker {
             self.flaps.entry(*recorded).or_default().add(*since, now);
         }
         self.flaps.retain(|fault, _| exists(fault));
-        time(&mut self.beginning, faults.present.keys().filter(is_news).copied().filter(exists), now);
+        time(&mut self.beginning, present.filter(is_news).copied().filter(exists), now);
         time(&mut self.ending, open.iter().copied().filter(|it| exists(it) && faults.is_over(*it)), now);
 
         let mut changes = Vec::new();

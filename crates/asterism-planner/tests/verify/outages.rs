@@ -98,3 +98,11 @@ fn a_link_that_flaps_for_an_hour_causes_few_events() {
     assert!(events.iter().all(|(fault, ..)| *fault == Fault::Link(HostId(1), HostId(2))));
     assert!((2..30).contains(&events.len()), "{events:?}");
 }
+
+#[test]
+fn a_tunnel_that_never_comes_up_is_an_outage_although_nothing_is_down() {
+    let mut ring = Ring::new();
+    assert_eq!(ring.pass(20), []);
+    let changes = ring.set(&[[1, 3]], |since| Path::Pending { since }).pass(20);
+    assert_eq!(changes, [(Fault::Link(HostId(1), HostId(3)), true, 30)]);
+}

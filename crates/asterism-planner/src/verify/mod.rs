@@ -71,8 +71,8 @@ fn verify_within(state: &NetworkState, view: View<'_>, scope: &Scope) -> Verific
         found: Verification::default(),
     };
     inspector.found.networks = checked.networks.len();
-    let members = |host: &&Host| owners.iter().any(|network| network.spans(host));
-    for host in state.hosts().values().filter(|host| host.is_participant()).filter(members) {
+    let members = owners.iter().flat_map(|owner| targets.members().of_network(owner));
+    for host in BTreeMap::from_iter(members.map(|host| (host.id, host))).into_values() {
         inspector.found.hosts += 1;
         inspector.inspect_host(host);
     }

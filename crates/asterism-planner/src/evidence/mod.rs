@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use asterism_model::{BfdState, HostId, NetworkId, Vni};
+use asterism_model::{BfdState, HostId, NetworkId, Shared, Vni};
 
 use crate::{FlapDamping, HealthTimeouts, Picture, Tick, paths::PathTable, scope::Scope};
 
@@ -96,7 +96,7 @@ impl Evidence {
 
     /// The hosts to which a host that answers has a tunnel that is up.
     pub(crate) fn reached(&self) -> BTreeSet<HostId> {
-        let paths = self.hosts.values().filter(|seen| seen.answers()).flat_map(|seen| &seen.paths);
+        let paths = self.hosts.values().filter(|seen| seen.answers()).flat_map(|seen| seen.paths.iter());
         paths.filter(|(_, path)| matches!(path, Path::Up { .. })).map(|(peer, _)| *peer).collect()
     }
 
@@ -116,7 +116,7 @@ pub struct HostEvidence {
     /// It accepts connections, and the leader has yet to read it. Its silence proves nothing.
     pub is_queued: bool,
     /// The summary of its [`TunnelTable`] for each peer. Used only while the session is up.
-    pub paths: BTreeMap<HostId, Path>,
+    pub paths: Shared<BTreeMap<HostId, Path>>,
     /// When the carriers of this host last changed. Its IPsec daemon then has to negotiate with its peers.
     /// Until it has, tunnels that are down say nothing about the host.
     pub agreeing_since: Option<Tick>,
@@ -142,7 +142,7 @@ impl HostEvidence {
         Self {
             session,
             is_queued: false,
-            paths: BTreeMap::new(),
+            paths: Shared::default(),
             agreeing_since: None,
             rebuilt_at: None,
             flaps: FlapDamping::default(),

@@ -62,12 +62,12 @@ impl Reconciler {
             }
             flushes.send(lanes, &scope, &picture, &mut found, now);
             found.diff.change_path_bridge = measuring.compare(state, host, &picture, now);
+            lanes.postpone(host, &scope, Postponed { withheld, leaving, readdressing, steered });
 
             // One transaction for all of them.
             let Some(lane) = lanes.get_mut(host) else { continue };
             let Phase::Ready { fence: stored } = *lane.phase() else { continue };
-            let postponed = Postponed { withheld, leaving, readdressing, steered };
-            let is_news = lane.record_comparison(&scope, postponed, found.conflicts, now);
+            let is_news = lane.record_comparison(&scope, found.conflicts, now);
             if is_news || found.diff.is_empty() && planning.waits_for_links() {
                 planning.schedule_for(context, host, now);
             }

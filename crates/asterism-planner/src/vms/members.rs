@@ -264,7 +264,7 @@ struct SignsOfLife {
 impl SignsOfLife {
     fn of(state: &NetworkState, lanes: &[LaneStatus]) -> Self {
         let answering = || lanes.iter().filter(|lane| lane.evidence.answers());
-        let paths = answering().flat_map(|lane| &lane.evidence.paths);
+        let paths = answering().flat_map(|lane| lane.evidence.paths.iter());
         let peers = paths.filter(|(_, path)| matches!(path, Path::Up { .. })).map(|(peer, _)| *peer);
         let hosts = BTreeSet::from_iter(peers.chain(answering().map(|lane| lane.host)));
         let heard = BTreeSet::from_iter(answering().filter_map(|lane| state.pool_of(lane.host)));

@@ -101,7 +101,7 @@ fn host_evidence(hosts: Vec<HostId>) -> impl Strategy<Value = HostEvidence> {
             is_down_in_pool,
             given_up: None,
             session,
-            paths,
+            paths: paths.into(),
             blocked,
             blocked_networks,
         },

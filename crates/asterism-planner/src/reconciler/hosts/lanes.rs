@@ -11,7 +11,10 @@ use asterism_model::{
     target::{carrier_network, is_carrier_network},
 };
 
-use super::{lane::Lane, phase::Phase};
+use super::{
+    lane::{Lane, Postponed},
+    phase::Phase,
+};
 use crate::{
     Picture, Tick,
     evidence::{Basis, Path, View},
@@ -20,7 +23,11 @@ use crate::{
 };
 
 #[derive(Default)]
-pub struct Lanes(BTreeMap<HostId, Lane>);
+pub struct Lanes {
+    all: BTreeMap<HostId, Lane>,
+    /// The hosts that may have [postponed](Lane::postponed) changes. Each event looks at these.
+    postponing: BTreeSet<HostId>,
+}
 
 /// Comparisons whose result may have changed.
 pub enum Stale<'a> {
@@ -43,7 +50,7 @@ impl Lanes {
     pub fn invalidate(&mut self, stale: Stale<'_>) {
         match stale {
             Stale::Networks(host, scope) => {
-                if let Some(lane) = self.0.get_mut(&host) {
+                if let Some(lane) = self.all.get_mut(&host) {
                     lane.schedule(scope);
                 }
             }
@@ -55,21 +62,30 @@ impl Lanes {
                 self.invalidate(Stale::Networks(host, Scope::of(any)));
             }
             Stale::Withheld(scope) => {
-                for lane in self.0.values_mut() {
-                    lane.schedule_withheld(|network| scope.contains(network));
-                }
+                self.for_each_postponing(|_, lane| lane.schedule_withheld(|network| scope.contains(network)));
             }
-            Stale::WithheldAt(host) => {
-                for (holder, lane) in &mut self.0 {
-                    lane.schedule_withheld(|network| *holder == host || is_carrier_network(network));
-                }
-            }
-            Stale::KeptFor(host) => {
-                for (blocker, lane) in &mut self.0 {
-                    lane.schedule_kept(|peers| *blocker == host || peers.contains(&host));
-                }
-            }
+            Stale::WithheldAt(host) => self.for_each_postponing(|holder, lane| {
+                lane.schedule_withheld(|network| holder == host || is_carrier_network(network));
+            }),
+            Stale::KeptFor(host) => self.for_each_postponing(|blocker, lane| {
+                lane.schedule_kept(|peers| blocker == host || peers.contains(&host));
+            }),
         }
+    }
+
+    fn for_each_postponing(&mut self, mut visit: impl FnMut(HostId, &mut Lane)) {
+        self.postponing.retain(|host| {
+            let Some(lane) = self.all.get_mut(host) else { return false };
+            visit(*host, lane);
+            *lane.postponed() != Postponed::default()
+        });
+    }
+
+    /// Records what a host's comparison within `scope` has postponed.
+    pub fn postpone(&mut self, host: HostId, scope: &Scope, postponed: Postponed) {
+        let Some(lane) = self.all.get_mut(&host) else { return };
+        lane.postpone(scope, postponed);
+        self.postponing.insert(host);
     }
 
     /// The first host that can be compared now and needs it, with its agenda.
@@ -79,40 +95,40 @@ impl Lanes {
         must_wait: impl Fn(HostId, &Lane) -> bool,
     ) -> Option<(HostId, Scope)> {
         let (host, lane) =
-            self.0.iter_mut().find(|(host, lane)| lane.is_due() && !must_wait(**host, lane))?;
+            self.all.iter_mut().find(|(host, lane)| lane.is_due() && !must_wait(**host, lane))?;
         Some((*host, lane.take_agenda(now)))
     }
 
     pub fn insert(&mut self, host: HostId, lane: Lane) {
-        self.0.insert(host, lane);
+        self.all.insert(host, lane);
     }
 
     pub fn remove(&mut self, host: HostId) {
-        self.0.remove(&host);
+        self.all.remove(&host);
     }
 
     pub fn get(&self, host: HostId) -> Option<&Lane> {
-        self.0.get(&host)
+        self.all.get(&host)
     }
 
     pub fn get_mut(&mut self, host: HostId) -> Option<&mut Lane> {
-        self.0.get_mut(&host)
+        self.all.get_mut(&host)
     }
 
     pub fn hosts(&self) -> Vec<HostId> {
-        self.0.keys().copied().collect()
+        self.all.keys().copied().collect()
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (&HostId, &Lane)> + Clone {
-        self.0.iter()
+        self.all.iter()
     }
 
     pub fn iter_mut(&mut self) -> impl Iterator<Item = (&HostId, &mut Lane)> {
-        self.0.iter_mut()
+        self.all.iter_mut()
     }
 
     pub fn values(&self) -> impl Iterator<Item = &Lane> {
-        self.0.values()
+        self.all.values()
     }
 
     pub fn answers(&self, host: HostId) -> bool {

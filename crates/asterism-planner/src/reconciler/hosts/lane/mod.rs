@@ -114,8 +114,8 @@ impl Lane {
 
     /// Takes over a picture. Returns whether the evidence has changed.
     pub fn observe(&mut self, picture: Arc<Picture>, leadership: Leadership, now: Tick) -> bool {
-        let before = self.picture.is_some().then_some(&self.evidence.paths);
-        let paths = picture.tunnels().paths(before, now);
+        let before = self.picture.is_some().then_some(&*self.evidence.paths);
+        let paths = picture.tunnels().paths(before, now).into();
         let session = self.open_session(now);
         // A leader that sees carriers for the first time does not know their age.
         let carriers_before = self.picture.as_deref().map(rows::carriers_of).unwrap_or_default();
@@ -432,16 +432,13 @@ impl Lane {
         self.phase.is_under_way() && self.holding.sent().contains_key(&network)
     }
 
+    pub(super) fn postpone(&mut self, scope: &Scope, postponed: Postponed) {
+        self.postponed.update(scope, postponed);
+    }
+
     /// Records the conflicts that a comparison within `scope` found. Returns whether the evidence has
     /// changed.
-    pub fn record_comparison(
-        &mut self,
-        scope: &Scope,
-        postponed: Postponed,
-        conflicts: BTreeSet<Conflict>,
-        now: Tick,
-    ) -> bool {
-        self.postponed.update(scope, postponed);
+    pub fn record_comparison(&mut self, scope: &Scope, conflicts: BTreeSet<Conflict>, now: Tick) -> bool {
         self.conflicts.retain(|conflict| !scope.contains(conflict.network()));
         self.conflicts.extend(conflicts);
         let awaited = self.conflicts.iter().filter_map(|conflict| match conflict {

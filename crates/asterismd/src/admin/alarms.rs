@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use asterism_api::v1;
+use asterism_api::{convert, v1};
 use asterism_client::health::{Facts, LeaderFacts};
 use asterism_model::{FeatureLevel, Operation, Reply, alarms::AlarmReport};
 use tokio::time::{Instant, sleep, timeout};
@@ -12,7 +12,10 @@ use super::{health::Health, read::Reader};
 use crate::{
     base::{busy::run_blocking, consensus::Consensus},
     leader::LeaderWatch,
-    monitoring::alarms::{Look, Tracker, next_report},
+    monitoring::{
+        alarms::{Look, Tracker, next_report},
+        live,
+    },
 };
 
 /// The precision of the recorded times. Also the longest wait for a leader that is repairing something.
@@ -61,10 +64,16 @@ impl AlarmRecorder {
         let Consensus { replica, clock, .. } = &self.consensus;
         let (view, shown) = (replica.read_stale(), self.view.borrow().clone());
         let leading = shown.leading.as_ref().filter(|it| it.epoch == epoch && view.state.epoch() == epoch)?;
+        // No alarm depends on a host's VMs, and the verification compares its rows.
+        let hosts =
+            convert::list_hosts(&view.state, &Default::default()).ok()?.into_iter().map(|host| v1::Host {
+                status: leading.lane(host.id).map(|lane| live::host_status(&view.state, lane, None, clock)),
+                ..convert::host(&view.state, host)
+            });
         let facts = Facts {
             cluster,
             pools: self.reader.pools(&view, &Default::default()).ok()?.pools,
-            hosts: self.reader.hosts(&view, &Default::default()).ok()?.hosts,
+            hosts: hosts.collect(),
             seen: Ok(LeaderFacts { verification: self.reader.whole_verification(&view, leading) }),
             // No alarm depends on these.
             networks: Vec::new(),

@@ -222,8 +222,11 @@ impl Moment<'_> {
         });
         let leaving =
             state.pools().values().filter(|pool| pool.is_leaving() && touched.pools.contains(&pool.id));
+        // Any XCP-ng pool may have leftovers of a network.
+        let pools = convert::list_pools(state, &Default::default()).unwrap_or_default().into_iter();
+        let pools = pools.filter(|pool| touched.pools.contains(&pool.id) || pool.xapi().is_some());
         let mut listings = Listings {
-            pools: reader.pools(view, &Default::default()).unwrap_or_default().pools,
+            pools: pools.map(|pool| reader.pool(state, Some(leading), pool)).collect(),
             hosts: leaving.flat_map(|pool| hosts(Some(pool.name.to_string()), None)).collect(),
             networks: networks.collect(),
             topologies: Vec::new(),

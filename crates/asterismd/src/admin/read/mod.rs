@@ -12,7 +12,7 @@ mod vms;
 use std::collections::BTreeMap;
 
 use asterism_api::{ApiError, convert, v1};
-use asterism_model::{Mode, NetworkState, NodeId, PrivateNetwork};
+use asterism_model::{Mode, NetworkState, NodeId, Pool, PrivateNetwork};
 use asterism_planner::{Finding, HealthTimeouts, Targets, Tick, Verdicts, judge};
 use asterism_raft::View;
 
@@ -68,15 +68,18 @@ impl Reader {
         request: &v1::ListPoolsRequest,
     ) -> Result<v1::ListPoolsResponse, ApiError> {
         let shown = self.view.borrow().clone();
-        let pools = convert::list_pools(&view.state, request)?.into_iter().map(|pool| {
-            let mut message = convert::pool(&view.state, pool);
-            let health = shown.leading.as_ref().and_then(|leading| leading.pools.get(&pool.id));
-            if let (Some(xapi), Some(health)) = (&mut message.xapi, health) {
-                pool_status::add(&view.state, pool.id, health, &self.clock, xapi);
-            }
-            message
-        });
+        let pools = convert::list_pools(&view.state, request)?.into_iter();
+        let pools = pools.map(|pool| self.pool(&view.state, shown.leading.as_ref(), pool));
         Ok(v1::ListPoolsResponse { mark: Some(self.mark(view)), pools: pools.collect() })
+    }
+
+    pub fn pool(&self, state: &NetworkState, leading: Option<&LeadingView>, pool: &Pool) -> v1::Pool {
+        let mut message = convert::pool(state, pool);
+        let health = leading.and_then(|leading| leading.pools.get(&pool.id));
+        if let (Some(xapi), Some(health)) = (&mut message.xapi, health) {
+            pool_status::add(state, pool.id, health, &self.clock, xapi);
+        }
+        message
     }
 
     pub fn hosts(
@@ -92,7 +95,8 @@ impl Reader {
         let hosts = convert::list_hosts(state, request)?.into_iter().map(|host| {
             let lane = leading.and_then(|leading| leading.lane(host.id));
             let mut message = convert::host(state, host);
-            message.status = lane.map(|lane| live::host_status(&targets, lane, &self.clock));
+            message.status =
+                lane.map(|lane| live::host_status(state, lane, lane.drift(&targets), &self.clock));
             message.bfd = bfd::load(&targets, host.id);
             if let (Some(inventory), Some(lane)) = (&inventory, lane) {
                 inventory.add_to_host(lane, request.host.is_some(), &mut message);

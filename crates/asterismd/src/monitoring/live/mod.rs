@@ -14,7 +14,7 @@ use asterism_model::{
     StoredFence, target::is_carrier_network,
 };
 use asterism_planner::{
-    Finding, HealthTimeouts, LaneStatus, Phase, SessionEvidence, Targets, Verdict, budget, finding::Motion,
+    Drift, Finding, HealthTimeouts, LaneStatus, Phase, SessionEvidence, Verdict, budget, finding::Motion,
     unseen, verify::is_detached, whatif::election_time,
 };
 
@@ -56,16 +56,20 @@ pub fn role_waits(
     waits.chain(is_kept.then(|| READ_ONLY.to_owned())).collect()
 }
 
-/// A host's status.
-pub fn host_status(targets: &Targets<'_>, lane: &LaneStatus, clock: &Clock) -> v1::HostStatus {
-    let state = targets.members().state();
+/// A host's status. Without its `drift`, the state of its target is unknown.
+pub fn host_status(
+    state: &NetworkState,
+    lane: &LaneStatus,
+    drift: Option<Drift>,
+    clock: &Clock,
+) -> v1::HostStatus {
     let (session, since, session_error) = match &lane.evidence.session {
         SessionEvidence::Up { since } => (v1::Session::Connected, *since, String::new()),
         SessionEvidence::Down { since, why } => (v1::Session::Lost, *since, why.clone()),
         SessionEvidence::Awaited { since, .. } => (v1::Session::Connecting, *since, String::new()),
     };
     let picture = lane.picture.as_deref().filter(|_| session == v1::Session::Connected);
-    let pending = picture.and(lane.drift(targets)).map(|drift| drift.rows);
+    let pending = drift.map(|drift| drift.rows);
     let tunnels = picture.map(|_| lane.tunnels.all()).unwrap_or_default();
     let up = tunnels.iter().filter(|tunnel| tunnel.lives()).count();
     v1::HostStatus {

@@ -34,7 +34,7 @@ mod vlan_probe;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Difference {
     pub diff: HostDiff,
-    /// The networks that were compared.
+    /// The networks that `diff` changes.
     pub scope: Scope,
     pub conflicts: BTreeSet<Conflict>,
 }

@@ -60,6 +60,7 @@ impl Reconciler {
             if found.diff.is_empty() {
                 found.scope = Scope::none();
             }
+            let changed = found.scope.clone();
             flushes.send(lanes, &scope, &picture, &mut found, now);
             found.diff.change_path_bridge = measuring.compare(state, host, &picture, now);
             lanes.postpone(host, &scope, Postponed { withheld, leaving, readdressing, steered });
@@ -80,7 +81,7 @@ impl Reconciler {
                 let mut layouts = layouts(&target);
                 keep_members(withholding, state, &picture, &target, &mut found.diff, &mut layouts);
                 let deadline = now + context.settings.answer;
-                let fence = lane.send(context.leadership, target.revision, layouts, deadline);
+                let fence = lane.send(context.leadership, target.revision, layouts, changed, deadline);
                 withholding.record_sent(host, lane.holding().sent());
                 lanes.invalidate(Stale::Withheld(&scope));
                 let (diff, picture) = (Box::new(found.diff), Arc::clone(picture.shown()));

@@ -51,4 +51,14 @@ impl Lane {
     pub fn take_news(&mut self) -> Option<Scope> {
         self.holding.take_news()
     }
+
+    /// Whether a write in this network still has no known outcome.
+    pub fn awaits_outcome(&self, network: NetworkId) -> bool {
+        self.phase.is_under_way() && self.holding.sent().contains_key(&network)
+    }
+
+    /// Whether that write is more than a flush.
+    pub fn awaits_change(&self, network: NetworkId) -> bool {
+        self.awaits_outcome(network) && self.changed.contains(network)
+    }
 }

@@ -12,6 +12,11 @@ impl Lane {
         self.agenda.extend(scope);
     }
 
+    /// Only `Lanes` calls this, since it keeps the list of such hosts.
+    pub(in crate::reconciler::hosts) fn postpone(&mut self, scope: &Scope, postponed: Postponed) {
+        self.postponed.update(scope, postponed);
+    }
+
     /// Schedules the selected networks in which it has withheld a tunnel.
     pub fn schedule_withheld(&mut self, is_selected: impl Fn(NetworkId) -> bool) {
         let withheld = self.postponed.withheld.keys();

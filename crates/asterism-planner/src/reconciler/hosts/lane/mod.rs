@@ -49,6 +49,8 @@ pub struct Lane {
     /// The greatest revision of any fence that was sent.
     sent_revision: u64,
     holding: Holding,
+    /// The networks that the last transaction changes. A flush is no change.
+    changed: Scope,
     /// The networks to compare when the lane is ready.
     agenda: Scope,
     /// Further ones, which wait for the host's turn or for any other comparison.
@@ -80,6 +82,7 @@ impl Lane {
             was_ready: false,
             sent_revision: 0,
             holding: Holding::default(),
+            changed: Scope::none(),
             agenda: Scope::All,
             deferred: Scope::none(),
             admitted_at: Tick::default(),
@@ -373,7 +376,15 @@ impl Lane {
 
     /// Records that a transaction was sent for the target of this revision, and which ports it may create.
     /// Returns the fence to write.
-    pub fn send(&mut self, leadership: Leadership, revision: u64, layouts: Layouts, deadline: Tick) -> Fence {
+    pub fn send(
+        &mut self,
+        leadership: Leadership,
+        revision: u64,
+        layouts: Layouts,
+        changed: Scope,
+        deadline: Tick,
+    ) -> Fence {
+        self.changed = changed;
         self.holding.send(layouts);
         let fence = self.next_fence(leadership, revision);
         self.phase = Phase::InFlight { fence, deadline };
@@ -425,15 +436,6 @@ impl Lane {
     pub fn resume(&mut self, fence: Fence) {
         self.phase = Phase::Ready { fence };
         self.agenda = Scope::All;
-    }
-
-    /// Whether a write in this network still has no known outcome.
-    pub fn awaits_outcome(&self, network: NetworkId) -> bool {
-        self.phase.is_under_way() && self.holding.sent().contains_key(&network)
-    }
-
-    pub(super) fn postpone(&mut self, scope: &Scope, postponed: Postponed) {
-        self.postponed.update(scope, postponed);
     }
 
     /// Records the conflicts that a comparison within `scope` found. Returns whether the evidence has

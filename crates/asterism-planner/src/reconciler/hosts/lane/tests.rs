@@ -39,7 +39,7 @@ fn ready() -> (Lane, FakeHost) {
 /// [`ready`] with a transaction in progress.
 fn in_flight() -> (Lane, FakeHost, Fence) {
     let (mut lane, host) = ready();
-    let sent = lane.send(US, 10, Layouts::new(), NOW);
+    let sent = lane.send(US, 10, Layouts::new(), Scope::All, NOW);
     (lane, host, sent)
 }
 
@@ -101,7 +101,7 @@ fn no_two_writes_share_a_fence() {
 fn an_unanswered_write_may_apply_until_the_host_is_claimed_again() {
     let (mut lane, mut host) = ready();
     let layout = [[HostId(2)]].into_iter().collect();
-    let sent = lane.send(US, 10, [(NetworkId(1), layout)].into(), NOW);
+    let sent = lane.send(US, 10, [(NetworkId(1), layout)].into(), Scope::All, NOW);
     let expected = Some(vec![HostId(2)]);
     assert_eq!(may_hold(&lane), expected);
     take_outcome(&mut lane, sent, Outcome::Unknown("lost".into()));
@@ -134,7 +134,7 @@ fn a_refused_transaction_is_tried_again_after_a_pause_that_grows() {
     let first = Settings::default().shortest_pause;
     assert_eq!(lane.phase, Phase::BackingOff { fence: fence(5, 10), until: NOW + first });
     lane.resume(fence(5, 10));
-    let sent = lane.send(US, 10, Layouts::new(), NOW);
+    let sent = lane.send(US, 10, Layouts::new(), Scope::All, NOW);
     take_outcome(&mut lane, sent, Outcome::Rejected("constraint violation".into()));
     assert_eq!(lane.phase, Phase::BackingOff { fence: fence(5, 10), until: NOW + first * 2 });
 }

@@ -71,7 +71,7 @@ fn is_intact(
     };
     is_right(host, peer, near)
         && lanes.picture(peer).is_none_or(has_far_end)
-        && !lanes.get(peer).is_some_and(|lane| lane.awaits_outcome(network))
+        && !lanes.get(peer).is_some_and(|lane| lane.awaits_change(network))
 }
 
 /// Adopted tunnels may lack their own address.

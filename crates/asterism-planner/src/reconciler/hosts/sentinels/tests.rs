@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use asterism_model::{HostId, NetworkId};
-use asterism_testkit::World;
+use asterism_testkit::{World, world::Message};
 
 const CENTER: HostId = HostId(1);
 const STANDBY: HostId = HostId(2);
@@ -65,6 +65,24 @@ fn all_bonds_leave_a_dead_center_before_any_election() {
         run(&mut world, 1000);
         assert!(world.state().topologies().values().all(|it| it.root() == Some(STANDBY)));
     }
+}
+
+/// Hosts notice a dead center one after the other. The first causes a flush, which the center never answers.
+#[test]
+fn a_sentinel_counts_although_its_other_end_has_not_answered_a_flush() {
+    let mut world = world();
+    // Any tunnel that returns causes a flush of all hosts.
+    for is_cut in [true, false] {
+        world.set_link_cut(LEAF, STANDBY, is_cut);
+        run(&mut world, 10);
+    }
+    world.pass(crate::timing::RELEARNING);
+    let lost = world.messages.extract_if(.., |it| matches!(it, Message::Order { host: CENTER, .. }));
+    assert_eq!(lost.count(), 1);
+    run(&mut world, 10);
+    world.set_link_cut(LEAF, CENTER, true);
+    run(&mut world, 50);
+    assert_eq!(uplinks(&world), [STANDBY; 6], "{}", world.describe());
 }
 
 #[test]

@@ -8,7 +8,7 @@ pools=1
 # start_system ovn|OTHER: sets `work` to a temporary directory.
 start_system() {
     work=$(mktemp -d)
-    trap 'lab down >/dev/null 2>&1; jobs -p | xargs -r kill 2>/dev/null || true; rm -r "$work"' EXIT
+    trap 'lab down >/dev/null 2>&1; jobs -p | xargs -r kill 2>/dev/null || true; rm -rf "$work"' EXIT
     start_laboratory "$1"
     [ "$1" != ovn ] || start_ovn
 }

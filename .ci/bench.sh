@@ -43,7 +43,7 @@ measure() {
         kernel) .ci/setup.sh mmdebstrap genext2fs >&2 && print_rows on_kernel {1,20,100}:{ovn,stars,mesh} ;;
         shared-100) .ci/setup.sh ovn-central ovn-host >&2 && print_rows in_laboratory 100:{ovn,stars,shared} ;;
         shared-250) .ci/setup.sh ovn-central ovn-host >&2 && print_rows in_laboratory 250:{ovn,shared} ;;
-        shared-kernel) .ci/setup.sh mmdebstrap genext2fs >&2 && print_rows on_kernel {1,100}:shared ;;
+        shared-kernel) .ci/setup.sh mmdebstrap genext2fs >&2 && print_rows on_kernel {1,100}:{ovn,shared} ;;
         shared-traffic) measure_sharing traffic 60 ;;
         shared-conversions) measure_sharing conversions 3 ;;
         shared-addresses | shared-storms) measure_sharing "${1#shared-}" 1 ;;

@@ -110,9 +110,7 @@ fn add_gateways(lab: &mut Lab, pool: u8, is_shared: bool) -> Result<()> {
         lab.add_site_machine("workshop", BYSTANDER_TAG, BYSTANDER, cidr)?;
         gateways.push((BYSTANDER, format!("p{pool}:{SITE_BRIDGE},vlan={BYSTANDER_TAG}")));
     }
-    gateways.iter().try_for_each(|(network, gateway)| {
-        lab.ctl(&format!("network update {network} --gateway {gateway} --yes --wait verified")).map(drop)
-    })
+    gateways.iter().try_for_each(|(network, gateway)| lab.add_gateway(network, gateway))
 }
 
 fn add_vms(lab: &mut Lab) -> Result<()> {

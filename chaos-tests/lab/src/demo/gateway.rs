@@ -16,9 +16,8 @@ pub(super) fn kill_gateway(testbed: &mut Testbed) -> Result<StepResult> {
     if testbed.lab.office().is_none() {
         let pool = testbed.lab.root(BLUE)?.pool;
         let gateway = testbed.lab.add_vlan(pool, BLUE, Cidr::new([172, 16, 254, 1].into(), 16))?;
-        let command = format!("network update {BLUE} --gateway {gateway} --yes --wait verified");
-        announce(&format!("   asterctl {command}"));
-        testbed.lab.ctl(&command)?;
+        announce(&format!("   asterctl network update {BLUE} --gateway {gateway} --yes --wait verified"));
+        testbed.lab.add_gateway(BLUE, &gateway)?;
     }
     let host = testbed.lab.root(BLUE)?;
     let lab = &testbed.lab;

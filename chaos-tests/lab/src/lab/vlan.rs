@@ -3,6 +3,8 @@
 //! The fabric's bridge is the physical switch. A machine is a VM behind an access port of a switch that no
 //! controller knows. That switch also counts the frames that no gateway may send.
 
+use std::time::Duration;
+
 use asterism_xapi_sim::{InterfaceSpec, Value};
 
 use super::Lab;
@@ -11,11 +13,13 @@ use crate::{
     error::{LabError, Result},
     host::{BridgeRef, Host, OvsdbListen, SITE_BRIDGE, SITE_NIC},
     vm::{Cidr, Vm, VmSpec},
+    wait,
 };
 
 /// The machine's name, and the label of the VLAN's network in a XAPI pool.
 pub const OFFICE: &str = "office";
 pub const TAG: u16 = 120;
+const READ_DEADLINE: Duration = Duration::from_secs(30);
 
 #[derive(Debug)]
 pub(crate) struct Vlan {
@@ -101,6 +105,21 @@ impl Lab {
             true => format!("p{pool}:network={OFFICE}"),
             false => format!("p{pool}:{SITE_BRIDGE},vlan={TAG}"),
         }
+    }
+
+    /// Gives a network this [gateway](Lab::gateway), and waits until it is verified. The leader refuses a new
+    /// VLAN of a XAPI pool until it has read the pool's event, so the preview must pass first.
+    ///
+    /// # Errors
+    /// When the leader keeps refusing the gateway, or it does not work.
+    pub fn add_gateway(&self, network: &str, gateway: &str) -> Result<()> {
+        const WOULD_CHANGE: i32 = 10;
+        wait::until(format!("the leader accepts the gateway {gateway}"), READ_DEADLINE, || {
+            let preview =
+                self.asterctl(&["network", "update", network, "--gateway", gateway, "--dry-run"])?;
+            if preview.code() == WOULD_CHANGE { Ok(()) } else { Err(preview.stderr) }
+        })?;
+        self.ctl(&format!("network update {network} --gateway {gateway} --yes --wait verified")).map(drop)
     }
 
     /// The machine on the VLAN, if there is one.

@@ -172,6 +172,14 @@ compare_shapes() {
     return $status
 }
 
+measure_xcp_ng() {
+    find_programs >/dev/null || return
+    local status=0
+    run_scenarios xcp-ng || status=1
+    echo
+    unshare --user --map-root-user --net chaos-tests/lab/revalidator.py && return $status
+}
+
 run_scenarios() {
     local file section files=()
     for file in chaos-tests/lab/scenarios/*.txt; do

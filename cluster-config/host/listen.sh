@@ -21,8 +21,9 @@ if [ "${key:-$dir/host.key}" != $dir/host.key ] && [ "${1:-}" != --replace-ident
 fi
 
 was_managed=$(fence)
+# Without the leader's mark, the value stays when the host's last network goes.
 vsctl set-ssl "$dir/host.key" "$dir/host.pem" "$dir/controllers.pem" \
-    -- set Open_vSwitch . other_config:max-revalidator=100
+    -- set Open_vSwitch . other_config:max-revalidator=100 -- remove Open_vSwitch . external_ids asterism-revalidator
 
 # Other listeners on the port would block this one, or bypass TLS. Those on loopback serve local software.
 for manager in $(vsctl --bare --columns=_uuid list Manager); do

@@ -183,11 +183,12 @@ async fn a_cluster_is_made_by_its_first_member() {
 test!(settings_are_shown_and_changed, |setup| {
     setup.check(expect![[r#"
         $ cluster settings
-        BFD budget:   4000 packets/s per host
-        mode:         active
-        auto-extend:  off
-        tunnels:      own by default
-        paths:        measured
+        BFD budget:       4000 packets/s per host
+        mode:             active
+        auto-extend:      off
+        tunnels:          own by default
+        paths:            measured
+        max-revalidator:  set where unset
         $ cluster settings --mode read-only --wait committed
         settings changed (committed, revision 1)
         $ cluster settings -o json
@@ -199,7 +200,8 @@ test!(settings_are_shown_and_changed, |setup| {
           "mode": "read_only",
           "auto_extend": false,
           "default_tunnels": "own",
-          "measure_paths": true
+          "measure_paths": true,
+          "set_max_revalidator": true
         }
     "#]]);
 });

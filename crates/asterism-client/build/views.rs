@@ -104,7 +104,7 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("network", "Network", &[
         Computed("tunnels", "Option<String>"),
         Omitted("description tunnels sharing gateway still_open adoption left_out vms vm_count vm_interfaces"),
-        Omitted("firewall"),
+        Omitted("firewall failover_risks"),
         Hidden("silent_pools bridges xapi_uuids"),
         Computed("shape", "String"),
         Computed("conversion", "Option<ConversionView>"),
@@ -150,7 +150,7 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("secrets", "RotateSecretsResponse", &[Named("RotatedView"), Hidden("left")]),
     ("settings", "Settings", &[
         Computed("default_tunnels", "Option<String>"),
-        Omitted("default_tunnels measure_paths"),
+        Omitted("default_tunnels measure_paths set_max_revalidator"),
     ]),
     ("sharing", "Sharing", &[]),
     ("topology", "Topology", &[

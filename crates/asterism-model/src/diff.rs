@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     BondMode, CompactString, HostId, LinkEnd, NetworkId, PluginPort, RowUuid, TargetBridge, TargetPort,
     Tunnel, VlanPlace, XapiUuid, firewall_rows::ControllerChange, gateway_bridge::GatewayBridgeChange,
-    path_bridge::PathBridgeChange, vlan_probe::ProbeChange,
+    path_bridge::PathBridgeChange, revalidator::RevalidatorChange, vlan_probe::ProbeChange,
 };
 
 /// The changes of one host, applied as one OVSDB transaction. It names only our rows, except for rows of an
@@ -32,6 +32,7 @@ pub struct HostDiff {
     pub change_bridges: Vec<BridgeChange>,
     pub change_controllers: Vec<ControllerChange>,
     pub change_path_bridge: Option<PathBridgeChange>,
+    pub change_revalidator: Option<RevalidatorChange>,
     pub change_ports: Vec<PortChange>,
     pub change_interfaces: Vec<InterfaceChange>,
     /// Bridges of adopted networks that are made ours.
@@ -59,6 +60,7 @@ impl HostDiff {
             change_bridges: Vec::new(),
             change_controllers: Vec::new(),
             change_path_bridge: None,
+            change_revalidator: None,
             change_ports: Vec::new(),
             change_interfaces: Vec::new(),
             claim_bridges: Vec::new(),
@@ -97,6 +99,7 @@ impl HostDiff {
             + self.change_bridges.len()
             + self.change_controllers.len()
             + usize::from(self.change_path_bridge.is_some())
+            + usize::from(self.change_revalidator.is_some())
             + self.change_ports.len()
             + self.change_interfaces.len()
             + self.claim_bridges.len()

@@ -37,7 +37,7 @@ impl FeatureLevel {
     /// The level of versions without levels, and the default of a state.
     pub const FIRST: Self = Self(1);
     /// The highest that this program understands.
-    pub const HIGHEST: Self = Self(6);
+    pub const HIGHEST: Self = Self(7);
 
     pub fn number(self) -> u32 {
         self.0
@@ -148,6 +148,7 @@ features! {
     6, "protocols, `ip:` selectors, further MAC addresses and limits in a firewall", |operation| matches!(operation, Operation::ChangeFirewall(change) if change.edits.iter().any(crate::firewall::Edit::is_extended));
     6 as FIREWALL_EVENTS, "events for a firewall's lost rules and moved MAC addresses", |operation| matches!(operation, Operation::RecordLostRules { .. });
     6 as MEASURED_PATHS, "measuring the paths between hosts", is_about_paths;
+    7 as MAX_REVALIDATOR, "setting max-revalidator on hosts", |operation| matches!(operation, Operation::ChangeSettings(change) if change.set_max_revalidator.is_some());
 
     // No operation needs the rest. An older leader would remove these settings from the hosts' tunnels.
     3 as GUESTS_BFD, "BFD between guests", |_| false;

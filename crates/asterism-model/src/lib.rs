@@ -55,6 +55,7 @@ pub mod pool_objects;
 pub mod pool_report;
 pub mod problem;
 pub mod refusal;
+pub mod revalidator;
 pub mod role_text;
 pub mod secret;
 pub mod session;

@@ -196,7 +196,9 @@ pub enum Detection {
     /// BFD every 100 ms: a failed tunnel is detected after 300 ms.
     #[default]
     Normal,
-    /// BFD every 15 ms if the hosts' BFD budget allows it: a failed tunnel is detected after 45 ms.
+    /// BFD every 15 ms if the hosts' BFD budget allows it: a failed tunnel is detected after 45 ms. While no
+    /// controller leads, a VM that only answers can stay unreachable after a failover, until the next ARP
+    /// request.
     Fast,
 }
 

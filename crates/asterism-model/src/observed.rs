@@ -11,6 +11,7 @@ use crate::{
     gateway::patch_name,
     gateway_bridge::TrunkGateways,
     path_bridge::ObservedPathBridge,
+    revalidator::Revalidator,
     vlan_probe::{ObservedProbe, ProbeBridge, ProbeId},
 };
 
@@ -78,6 +79,8 @@ pub struct ObservedHost {
     pub trunk_links: Shared<BTreeMap<NetworkId, TrunkLink>>,
     #[serde(default)]
     pub qinq: Qinq,
+    #[serde(default)]
+    pub revalidator: Revalidator,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub firewalls: BTreeMap<NetworkId, ObservedFirewall>,
     /// The `Controller.target` at which this host reaches this leader, while it listens. Not from a row.

@@ -23,6 +23,9 @@ pub struct ClusterSettings {
     /// Whether the leader measures the paths between hosts with test packets.
     #[serde(default = "on", skip_serializing_if = "is_on")]
     pub measure_paths: bool,
+    /// Whether the leader sets [`max-revalidator`](crate::revalidator) on hosts where it is unset.
+    #[serde(default = "on", skip_serializing_if = "is_on")]
+    pub set_max_revalidator: bool,
 }
 
 fn on() -> bool {
@@ -49,6 +52,7 @@ impl ClusterSettings {
             auto_extend: change.auto_extend.unwrap_or(self.auto_extend),
             default_tunnels: change.default_tunnels.unwrap_or(self.default_tunnels),
             measure_paths: change.measure_paths.unwrap_or(self.measure_paths),
+            set_max_revalidator: change.set_max_revalidator.unwrap_or(self.set_max_revalidator),
         })
     }
 
@@ -59,6 +63,7 @@ impl ClusterSettings {
             auto_extend: wanted.auto_extend.filter(|it| *it != self.auto_extend),
             default_tunnels: wanted.default_tunnels.filter(|it| *it != self.default_tunnels),
             measure_paths: wanted.measure_paths.filter(|it| *it != self.measure_paths),
+            set_max_revalidator: wanted.set_max_revalidator.filter(|it| *it != self.set_max_revalidator),
         }
     }
 
@@ -70,17 +75,20 @@ impl ClusterSettings {
             auto_extend: Some(self.auto_extend),
             default_tunnels: Some(self.default_tunnels).filter(|it| !is_default(it)),
             measure_paths: (!self.measure_paths).then_some(false),
+            set_max_revalidator: (!self.set_max_revalidator).then_some(false),
         }
     }
 }
 
 impl fmt::Display for ClusterSettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { bfd_budget, mode, auto_extend, default_tunnels, measure_paths } = self;
+        let Self { bfd_budget, mode, auto_extend, default_tunnels, measure_paths, set_max_revalidator } =
+            self;
+        let revalidator = if *set_max_revalidator { "" } else { ", max-revalidator not set" };
         let paths = if *measure_paths { "" } else { ", paths not measured" };
         let tunnels = if is_default(default_tunnels) { "" } else { ", shared tunnels by default" };
         let auto_extend = if *auto_extend { ", auto-extend on" } else { "" };
-        write!(f, "BFD budget {bfd_budget} packets/s, mode {mode}{auto_extend}{tunnels}{paths}")
+        write!(f, "BFD budget {bfd_budget} packets/s, mode {mode}{auto_extend}{tunnels}{paths}{revalidator}")
     }
 }
 
@@ -93,6 +101,7 @@ impl Default for ClusterSettings {
             auto_extend: false,
             default_tunnels: TunnelMode::Own,
             measure_paths: true,
+            set_max_revalidator: true,
         }
     }
 }
@@ -124,6 +133,8 @@ pub struct SettingsChange {
     pub default_tunnels: Option<TunnelMode>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub measure_paths: Option<bool>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub set_max_revalidator: Option<bool>,
 }
 
 /// The cluster-wide settings. An omitted setting keeps its value.
@@ -142,4 +153,6 @@ pub struct SettingsConfig {
     pub default_tunnels: Option<TunnelMode>,
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "scalars::optional")]
     pub measure_paths: Option<bool>,
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "scalars::optional")]
+    pub set_max_revalidator: Option<bool>,
 }

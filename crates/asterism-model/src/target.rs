@@ -24,6 +24,8 @@ pub struct HostTarget {
     /// The revision of the state that this was derived from; it goes into the fence.
     pub revision: u64,
     pub bridges: BTreeMap<NetworkId, TargetBridge>,
+    /// Whether it should have a value for [`max-revalidator`](crate::revalidator).
+    pub needs_revalidator: bool,
 }
 
 /// A network's private bridge on one host (schema: `Bridge`).

@@ -12,6 +12,7 @@ use asterism_model::{
     encryption::{DAEMON_KEY, GUARD_KEY},
     fence::FENCE_KEY,
     gateway::{announcer_name, patch_name, vlan_port_name},
+    revalidator::{REVALIDATOR_KEY, REVALIDATOR_MARK, Revalidator},
     state_version::STATE_KEY,
     target::{CERTIFIED_OPTION, NETWORK_KEY, POOL_KEY, SECRET_OPTION, bridge_network},
     trunk::is_trunk,
@@ -77,6 +78,10 @@ pub fn observe(replica: &Replica, schema: &Schema, picture: u64) -> Option<Obser
         path_bridge: path_bridge(replica),
         trunk_links: trunk_links(replica).into(),
         qinq: qinq(row, schema),
+        revalidator: Revalidator {
+            value: row.get("other_config", REVALIDATOR_KEY).map(str::to_owned),
+            is_marked: row.get("external_ids", REVALIDATOR_MARK).is_some(),
+        },
         firewalls: BTreeMap::new(),
         callback: None,
         foreign_names: view.foreign_names(),

@@ -140,6 +140,7 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
         site_bridges: ["xenbr0", "xapi1"].map(site).into(),
         trunk_links: Default::default(),
         qinq: Default::default(),
+        revalidator: Default::default(),
         firewalls: Default::default(),
         callback: None,
         vlan_ports: BTreeMap::new(),

@@ -3,7 +3,7 @@
 //! A host session is never that far behind for long, so these go one layer down, with a copy of the rows that
 //! is kept back on purpose.
 
-use asterism_model::{BridgeRemoval, HostDiff, RowUuid, StoredFence};
+use asterism_model::{BridgeRemoval, HostDiff, RowUuid, StoredFence, revalidator::Revalidator};
 use asterism_ovsdb::{
     TunnelSecrets,
     changes::transaction,
@@ -85,6 +85,40 @@ async fn server() -> Server {
 
 fn failed(reason: &str) -> Verdict {
     Verdict::Failed(reason.to_owned())
+}
+
+#[tokio::test]
+async fn max_revalidator_of_an_administrator_survives_every_change() {
+    let set = |value| format!("set open_vswitch . other_config:max-revalidator={value}");
+    let ours = set("100 external_ids:asterism-revalidator=100");
+    let (replaced, nothing) = (set("300 external_ids:asterism-revalidator=100"), "init".to_owned());
+    let unmark = "remove open_vswitch . external_ids asterism-revalidator".to_owned();
+    let theirs = |value: &str| Revalidator { value: Some(value.into()), is_marked: false };
+    let server = server().await;
+    // What the picture shows, whether the host needs a value, what is written meanwhile, and the result.
+    for (seen, is_wanted, meanwhile, expected) in [
+        (&nothing, true, &nothing, Revalidator::ours()),
+        (&nothing, true, &set("300"), theirs("300")),
+        (&nothing, true, &set("100"), theirs("100")),
+        (&ours, false, &nothing, Revalidator::default()),
+        (&ours, false, &set("300"), theirs("300")),
+        (&ours, false, &unmark, theirs("100")),
+        (&replaced, true, &nothing, theirs("300")),
+        (&replaced, false, &set("100"), theirs("100")),
+    ] {
+        let reset = format!(
+            "set open_vswitch . other_config={{k=v}} external_ids={{asterism-fence=\"{}\"}}",
+            fence(1, 0)
+        );
+        edit(&server, &[&reset, seen]);
+        let look = Look::at(&server).await;
+        let change_revalidator = look.picture().revalidator.change(is_wanted);
+        let made = look.make(&HostDiff { change_revalidator, ..no_diff() });
+        edit(&server, &[meanwhile]);
+        assert_eq!(look.commit(&made).await, Verdict::Committed);
+        assert_eq!(Look::at(&server).await.picture().revalidator, expected, "{seen}, then {meanwhile}");
+        assert_eq!(server.vsctl(&["get", "open_vswitch", ".", "other_config:k"]).trim(), "v");
+    }
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@ use asterism_model::{
     gateway::{patch_name, vlan_port_name},
     gateway_bridge::{GatewayBridgeChange, gateway_bridge_name},
     path_bridge::{PATH_BRIDGE, PathBridgeChange},
+    revalidator::{LEAST_MS, REVALIDATOR_KEY, REVALIDATOR_MARK, RevalidatorChange},
     target::bridge_name,
     trunk::tag_of,
     vlan_probe::{PROBE_BRIDGE, ProbeChange},
@@ -65,6 +66,14 @@ fn gateway_line(change: &GatewayBridgeChange) -> String {
     }
 }
 
+fn revalidator_line(change: RevalidatorChange) -> String {
+    match change {
+        RevalidatorChange::Set => format!("+ other_config:{REVALIDATOR_KEY}={LEAST_MS}"),
+        RevalidatorChange::Remove => format!("- other_config:{REVALIDATOR_KEY}={LEAST_MS}"),
+        RevalidatorChange::Unmark => format!("- external_ids:{REVALIDATOR_MARK}"),
+    }
+}
+
 fn link_line(member: NetworkId, trunk: NetworkId) -> String {
     if member == trunk {
         return format!("+ patch ports to {}", tunnel_bridge_name(member));
@@ -106,6 +115,7 @@ pub fn lines(diff: &HostDiff) -> Vec<String> {
         PathBridgeChange::Write(_) => format!("~ bridge {PATH_BRIDGE}"),
         PathBridgeChange::Remove => format!("- bridge {PATH_BRIDGE}"),
     }));
+    lines.extend(diff.change_revalidator.map(revalidator_line));
     lines.extend(diff.add_trunk_links.iter().map(|(member, trunk)| link_line(*member, *trunk)));
     lines.extend(diff.change_controllers.iter().map(controller_line));
     lines.extend(

@@ -12,7 +12,7 @@ use asterism_model::{
 };
 
 use crate::{
-    budget::{BfdClass, Budget},
+    budget::{BfdClass, BfdLoad, Budget},
     gateway,
     links::{Fabric, UplinkPeers},
     participants::Participants,
@@ -58,7 +58,7 @@ impl<'a> Targets<'a> {
         whole
     }
 
-    /// The part of a host's target for these networks.
+    /// The part of a host's target for these networks, with what all of its networks need.
     pub fn part<'b>(&self, host: HostId, networks: impl Iterator<Item = &'b PrivateNetwork>) -> HostTarget
     where
         'a: 'b,
@@ -70,7 +70,11 @@ impl<'a> Targets<'a> {
                 .collect(),
             None => BTreeMap::new(),
         };
-        HostTarget { host, revision: self.members.state().revision(), bridges }
+        let state = self.members.state();
+        let has_network = |host: &Host| state.networks_and_trunks_at(host.id).any(|it| it.spans(host));
+        let needs_revalidator =
+            state.sets_max_revalidator() && self.members.get(host).is_some_and(has_network);
+        HostTarget { host, revision: state.revision(), bridges, needs_revalidator }
     }
 
     /// The bridge exists from the start, so that VMs can use it. Its tunnels follow the first election.
@@ -175,11 +179,7 @@ impl<'a> Targets<'a> {
         move |peer, role, is_drained| {
             let is_of_star = matches!(role, PortRole::Uplink | PortRole::Downlink);
             let class = if is_of_star { budget.class(network, [host.id, peer]) } else { BfdClass::Mesh };
-            let mut interval_ms = load.interval(class);
-            // Otherwise sentinels decide when bonds switch.
-            if load.interval(BfdClass::Sentinel) == load.normal_ms {
-                interval_ms = gateway::bfd_interval(network.shape, topology, [host.id, peer], interval_ms);
-            }
+            let interval_ms = bfd_interval_ms(load, class, network, topology, [host.id, peer]);
             let (key, out_key) = match topology.directed.filter(|_| is_of_star) {
                 Some(keys) if role == PortRole::Uplink => (keys.down, Some(keys.up)),
                 Some(keys) => (keys.up, Some(keys.down)),
@@ -205,6 +205,21 @@ impl<'a> Targets<'a> {
             })
         }
     }
+}
+
+/// The interval at that end of a tunnel which has this load.
+pub(crate) fn bfd_interval_ms(
+    load: BfdLoad,
+    class: BfdClass,
+    network: &PrivateNetwork,
+    topology: &Topology,
+    ends: [HostId; 2],
+) -> u32 {
+    // Where only sentinels are fast, they decide when bonds switch.
+    if load.interval(BfdClass::Sentinel) != load.normal_ms {
+        return load.interval(class);
+    }
+    gateway::bfd_interval(network.shape, topology, ends, load.interval(class))
 }
 
 // For callers that ask about one network.

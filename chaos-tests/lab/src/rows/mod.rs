@@ -31,6 +31,10 @@ pub const FENCE_KEY: &str = "asterism-fence";
 /// The keys that a claim writes: the fence, and the state that it is based on.
 const CLAIM_KEYS: &[&str] = &[FENCE_KEY, "asterism-state"];
 
+/// Key of `external_ids` on the root row that makes this pair of its `other_config` the controllers'.
+const REVALIDATOR_MARK: &str = "asterism-revalidator";
+const OWN_REVALIDATOR: [&str; 2] = ["max-revalidator", "100"];
+
 /// The keys of `Port.other_config` that controllers change to flush the MACs learned on a port.
 const FORGETTING_KEYS: &[&str] = &["qinq-ethtype", "priority-tags"];
 
@@ -94,8 +98,8 @@ impl RowSnapshot {
         tagging.filter_map(entry).collect()
     }
 
-    /// Keeps only what the controllers do not own: removes their rows, and the root row's bridge list and
-    /// fence.
+    /// Keeps only what the controllers do not own: removes their rows, and the root row's bridge list,
+    /// fence and marked `max-revalidator`.
     #[must_use]
     pub fn foreign(mut self) -> Self {
         for rows in self.tables.values_mut() {
@@ -103,9 +107,10 @@ impl RowSnapshot {
         }
         for root in self.tables.get_mut("Open_vSwitch").into_iter().flat_map(BTreeMap::values_mut) {
             root.remove("bridges");
-            if let Some(pairs) = root.get_mut("external_ids").and_then(|map| map.get_mut(1)?.as_array_mut()) {
-                pairs.retain(|pair| !is_of_claim(pair));
+            if pair(root, "external_ids", REVALIDATOR_MARK).is_some() {
+                remove_pairs(root, "other_config", |pair| *pair == json!(OWN_REVALIDATOR));
             }
+            remove_pairs(root, "external_ids", |pair| is_of_claim(pair) || pair[0] == REVALIDATOR_MARK);
         }
         self
     }
@@ -141,6 +146,12 @@ impl RowSnapshot {
 fn pair<'a>(row: &'a Row, column: &str, key: &str) -> Option<&'a str> {
     let mut pairs = row.get(column)?.get(1)?.as_array()?.iter();
     pairs.find(|pair| pair.get(0).and_then(Value::as_str) == Some(key))?.get(1)?.as_str()
+}
+
+fn remove_pairs(row: &mut Row, column: &str, is_removed: impl Fn(&Value) -> bool) {
+    if let Some(pairs) = row.get_mut(column).and_then(|map| map.get_mut(1)?.as_array_mut()) {
+        pairs.retain(|pair| !is_removed(pair));
+    }
 }
 
 /// Reads all rows through a host's local socket.

@@ -15,6 +15,10 @@ pub fn untouched(
     if before.foreign_names != after.foreign_names || before.root != after.root {
         return Err(format!("foreign rows of {label} have changed"));
     }
+    let (old, new) = (&before.revalidator, &after.revalidator);
+    if old.value.is_some() && !old.is_ours() && (old.value != new.value || new.is_ours()) {
+        return Err(format!("the administrator's max-revalidator on {label} has changed"));
+    }
     for (row, bridge) in &before.bridges {
         let is_foreign = bridge.owner == BridgeOwner::Pool || bridge.network.is_none();
         match after.bridges.get(row) {

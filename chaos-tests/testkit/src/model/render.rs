@@ -41,12 +41,22 @@ pub fn part(state: &NetworkState, what: &str) -> String {
         out.push_str(&events_after(state, 0));
     }
     if what == "settings" {
-        let ClusterSettings { bfd_budget, mode, auto_extend, default_tunnels, measure_paths } =
-            state.settings();
+        let ClusterSettings {
+            bfd_budget,
+            mode,
+            auto_extend,
+            default_tunnels,
+            measure_paths,
+            set_max_revalidator,
+        } = state.settings();
         let paths = if *measure_paths { "" } else { " unmeasured" };
+        let revalidator = if *set_max_revalidator { "" } else { " no max-revalidator" };
         let tunnels = if *default_tunnels == TunnelMode::Shared { " shared tunnels" } else { "" };
         let auto_extend = if *auto_extend { " auto-extend" } else { "" };
-        line(&mut out, format_args!("settings bfd {bfd_budget} mode {mode}{auto_extend}{tunnels}{paths}"));
+        line(
+            &mut out,
+            format_args!("settings bfd {bfd_budget} mode {mode}{auto_extend}{tunnels}{paths}{revalidator}"),
+        );
     }
     if what == "sessions" {
         sessions(state, &mut out);

@@ -147,6 +147,7 @@ fn parse_operation(verb: &str, words: &[&str], state: &NetworkState) -> Operatio
             mode: option(words, "mode").map(parse_mode),
             auto_extend: option(words, "auto-extend").map(parse_as),
             measure_paths: option(words, "measure-paths").map(parse_as),
+            set_max_revalidator: option(words, "set-max-revalidator").map(parse_as),
             default_tunnels: option(words, "default-tunnels").map(parse_tunnels),
         }),
         "extend" => Operation::ExtendNetwork {

@@ -125,7 +125,7 @@ impl World {
         let at = asterism_model::Timestamp(self.now.0);
         let reply = state.apply(&Command { caller: None, request: None, at, operation });
         for (id, host) in state.hosts() {
-            self.hosts.entry(*id).or_insert_with(|| FakeHost::new(*id));
+            self.hosts.entry(*id).or_insert_with(|| FakeHost::prepared(*id));
             self.addresses.extend(host.transports.values().map(|transport| (transport.address, *id)));
         }
         self.log.push(Arc::new(state));

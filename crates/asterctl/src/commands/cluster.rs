@@ -179,6 +179,7 @@ Examples:
   asterctl settings --auto-extend on
   asterctl settings --default-tunnels shared
   asterctl settings --measure-paths off
+  asterctl settings --set-max-revalidator off
   asterctl settings --mode read-only && asterctl verify
   asterctl settings --mode active")]
 pub struct Settings {
@@ -201,6 +202,11 @@ pub struct Settings {
     /// Send test packets between hosts, and move roles away from a host that loses them
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     measure_paths: Option<bool>,
+
+    /// Set Open vSwitch's max-revalidator to 100 ms on hosts that have a network and no value. Failovers
+    /// without a leader need it. `off` removes the values that the leader has set
+    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    set_max_revalidator: Option<bool>,
 
     #[command(flatten)]
     consistency: ConsistencyArgs,
@@ -228,6 +234,7 @@ impl Settings {
             auto_extend: self.auto_extend,
             default_tunnels: self.default_tunnels,
             measure_paths: self.measure_paths,
+            set_max_revalidator: self.set_max_revalidator,
         };
         (change != SettingsChange::default()).then_some(Operation::ChangeSettings(change))
     }

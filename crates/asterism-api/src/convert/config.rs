@@ -31,9 +31,10 @@ pub fn exported_configuration(
     }
     if let Some(settings) = &mut configuration.settings
         && is_explicit
-        && state.measures_paths()
     {
-        settings.measure_paths = Some(true);
+        settings.measure_paths = settings.measure_paths.or(state.measures_paths().then_some(true));
+        settings.set_max_revalidator =
+            settings.set_max_revalidator.or(state.sets_max_revalidator().then_some(true));
     }
     let json =
         serde_json::to_string(&configuration).map_err(|error| ApiError::Internal(error.to_string()))?;

@@ -189,6 +189,7 @@ pub fn network(state: &NetworkState, network: &PrivateNetwork) -> v1::Network {
         silent_pools: Vec::new(),
         firewall: network.policy().map(|policy| firewall::summary(policy)),
         still_open: Vec::new(),
+        failover_risks: Vec::new(),
         bridges: bridges.collect(),
         xapi_uuids: BTreeMap::new(),
         vm_count: None,

@@ -14,6 +14,7 @@ pub fn settings(settings: &ClusterSettings) -> v1::Settings {
         mode: v1::Mode::from(settings.mode).into(),
         auto_extend: settings.auto_extend,
         measure_paths: Some(settings.measure_paths),
+        set_max_revalidator: Some(settings.set_max_revalidator),
         default_tunnels: v1::TunnelMode::from(settings.default_tunnels).into(),
     }
 }
@@ -26,6 +27,7 @@ pub(super) fn change_from_proto(message: v1::ChangeSettings) -> Result<SettingsC
         mode,
         auto_extend: message.auto_extend,
         measure_paths: message.measure_paths,
+        set_max_revalidator: message.set_max_revalidator,
         default_tunnels,
     })
 }
@@ -37,6 +39,7 @@ pub(super) fn change_to_proto(change: SettingsChange) -> v1::ChangeSettings {
         mode: mode.into(),
         auto_extend: change.auto_extend,
         measure_paths: change.measure_paths,
+        set_max_revalidator: change.set_max_revalidator,
         default_tunnels: sharing::to_proto(change.default_tunnels),
     }
 }

@@ -80,7 +80,7 @@ fn on_path(problem: &Problem, path: &Path<'_>, ends: Ends<'_>) -> Option<Problem
     }
     let is_elsewhere = problem.is_local && here.clone().next().is_none();
     if is_elsewhere
-        || matches!(problem.kind(), Kind::Exposed | Kind::StillOpen)
+        || matches!(problem.kind(), Kind::Exposed | Kind::StillOpen | Kind::LateLearning)
         || (problem.kind() == Kind::GuestTags && !uses_tunnels)
     {
         return None;

@@ -220,6 +220,7 @@ impl View for NetworkView {
         rows.extend(self.firewall.as_ref().map(|firewall| ("firewall", firewall.text.clone())));
         rows.extend(self.still_open.iter().map(|text| ("still open", text.clone())));
         rows.extend(self.failover_text().map(|text| ("failover", text)));
+        rows.extend(self.failover_risks.iter().map(|text| ("failover risk", text.clone())));
         let left_out: Vec<String> =
             self.left_out.iter().map(|LeftOutView { host, why }| format!("{host}: {why}")).collect();
         rows.extend((!left_out.is_empty()).then(|| ("left out", left_out.join("; "))));

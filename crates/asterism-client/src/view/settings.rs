@@ -23,6 +23,10 @@ impl View for SettingsView {
             ("auto-extend", if self.auto_extend { "on" } else { "off" }.into()),
             ("tunnels", format!("{} by default", self.default_tunnels.as_deref().unwrap_or("own"))),
             ("paths", if self.measure_paths == Some(true) { "measured" } else { "not measured" }.into()),
+            (
+                "max-revalidator",
+                if self.set_max_revalidator == Some(true) { "set where unset" } else { "not set" }.into(),
+            ),
         ])
     }
 }

@@ -152,7 +152,9 @@ fn withdrawal(
 pub(super) fn with_defaults(mut resource: Value) -> Value {
     if let Some(fields) = resource.as_object_mut() {
         fields.entry("shape").or_insert_with(|| Shape::Stars.to_string().into());
-        fields.entry("measure_paths").or_insert(true.into());
+        for field in ["measure_paths", "set_max_revalidator"] {
+            fields.entry(field).or_insert(true.into());
+        }
         for field in ["tunnels", "default_tunnels"] {
             fields.entry(field).or_insert_with(|| TunnelMode::Own.to_string().into());
         }

@@ -115,6 +115,8 @@ kinds! {
         PATHS: Loss from load";
     /// Hosts send or count no test packets.
     NotMeasured: Hosts;
+    /// Switches may learn addresses from a dead tunnel after a failover, which only a leader corrects.
+    LateLearning: Networks;
     /// Only in a trace: the firewall refuses the connection.
     FirewallRefuses: Networks;
 

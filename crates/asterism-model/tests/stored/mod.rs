@@ -68,6 +68,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ("correct_clock", "correct-clock 1700000000000 epoch=9"),
     ("change_settings", "settings bfd=100 mode=read-only"),
     ("change_settings_measure_paths", "settings measure-paths=false"),
+    ("change_settings_set_max_revalidator", "settings set-max-revalidator=false"),
     ("change_settings_auto_extend", "settings auto-extend=true"),
     ("extend_network", "extend 7 pool=2 transport=xenbr1 epoch=3"),
     ("change_settings_least", "settings"),
@@ -400,7 +401,7 @@ fn what_only_a_newer_version_knows_is_refused_by_name() {
         (
             decode_command(br#"{"version":1,"value":{"at":1,"operation":{"raise_level":{"level":9}}}}"#)
                 .unwrap_err(),
-            "feature level 9 is not one that this version understands; expected 1 to 6",
+            "feature level 9 is not one that this version understands; expected 1 to 7",
         ),
         (
             decode_command(br#"{"version":1,"value":{"at":1,"operation":{"grow_wings":{"pairs":2}}}}"#)

@@ -23,6 +23,7 @@ mod gateway_bridge;
 mod path_bridge;
 mod plugin_rows;
 mod port;
+mod revalidator;
 mod trunk;
 mod vlan_probe;
 
@@ -146,6 +147,9 @@ impl Builder<'_> {
         self.change_controllers(diff)?;
         if let Some(change) = &diff.change_path_bridge {
             self.change_path_bridge(change)?;
+        }
+        if let Some(change) = diff.change_revalidator {
+            self.change_revalidator(change)?;
         }
         for change in &diff.change_ports {
             self.change_port(change)?;

@@ -47,7 +47,7 @@ const IDLE_MS: u32 = 3000;
 
 /// How many packets in a row must be lost before a tunnel is down (RFC 5880 §6.8.4, Detect Mult; the default
 /// of Open vSwitch).
-const LOST_IN_A_ROW: u32 = 3;
+pub(crate) const LOST_IN_A_ROW: u32 = 3;
 
 /// The interval in milliseconds that a network asks for. Its hosts use it as long as their budgets allow.
 pub fn wanted_ms(detection: Detection) -> u32 {

@@ -101,7 +101,8 @@ pub fn diff(target: &HostTarget, observed: &ObservedHost) -> Difference {
 }
 
 /// The changes for the networks in `scope`; `target` contains only these. Rows that belong to no network are
-/// compared only with [`Scope::All`].
+/// compared only with [`Scope::All`]. `max-revalidator` is compared with any scope, so that it comes with a
+/// host's first network and goes with its last.
 pub fn diff_within(scope: &Scope, target: &HostTarget, observed: &ObservedHost) -> Difference {
     let observed = &*firewall::split(scope, observed);
     let mut differ = Differ {
@@ -132,6 +133,7 @@ pub fn diff_within(scope: &Scope, target: &HostTarget, observed: &ObservedHost) 
     differ.compare_vlans(scope, &target, vlans);
     differ.compare_probes(scope, &target);
     differ.compare_trunk_links(scope, &target);
+    differ.result.diff.change_revalidator = observed.revalidator.change(target.needs_revalidator);
     differ.result
 }
 

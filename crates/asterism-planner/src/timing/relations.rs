@@ -4,8 +4,8 @@ use super::*;
 
 /// The longest time that a switch on a busy machine took to count its packets.
 const PACKETS_COUNTED: Duration = ms(84);
-/// Schema: the default of `Open_vSwitch.other_config:max-revalidator`.
-const REVALIDATION: Duration = ms(500);
+/// The default of `max-revalidator`, which a host may keep.
+const REVALIDATION: Duration = ms(asterism_model::revalidator::DEFAULT_MS as u64);
 /// How often a switch looks for new BFD sessions.
 const BFD_POLL: Duration = ms(100);
 /// A switch reconnects to its database after 1, 2 and 4 s, and then at this interval.

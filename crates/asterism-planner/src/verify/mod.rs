@@ -23,6 +23,7 @@ pub use asterism_model::problem::Kind;
 use checked::Checked;
 use flapping::detection_time;
 pub use full_size::unproven_mtu;
+pub use late_learning::late_learning_notes;
 pub use pending::pending;
 pub use problem::{Place, Problem, Severity, Verification};
 pub use shared::{exposing_ports, guest_tags_note, is_detached};
@@ -80,6 +81,9 @@ fn verify_within(state: &NetworkState, view: View<'_>, scope: &Scope) -> Verific
         inspector.inspect_network(network);
     }
     inspector.inspect_guest_tags();
+    for [text, remedy] in late_learning_notes(&targets, view.evidence, checked.networks.iter().copied()) {
+        inspector.report_with(Severity::Note, Kind::LateLearning, Place::default(), text, remedy);
+    }
     inspector.inspect_openings();
     inspector.inspect_stranded();
     inspector.inspect_pools(owners);
@@ -340,6 +344,7 @@ mod checked;
 mod flapping;
 mod full_size;
 mod gateway;
+mod late_learning;
 mod links;
 mod paths;
 mod pending;

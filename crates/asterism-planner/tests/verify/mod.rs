@@ -167,9 +167,10 @@ fn a_name_that_is_taken_is_broken() {
     check(
         &world,
         expect![[r#"
-        1 networks, 6 hosts, 10 links
-        Broken Blocked: p2/f: the bridge name ast1 is taken by a row that is not Asterism's; rename or remove that row
-    "#]],
+            1 networks, 6 hosts, 10 links
+            Broken Blocked: p2/f: the bridge name ast1 is taken by a row that is not Asterism's; rename or remove that row
+            Note LateLearning: max-revalidator is unset on p2/f, and its default is too high for n: without a leader, a VM that only answers can stay unreachable after a center dies, until the next ARP request
+        "#]],
     );
 }
 
@@ -287,6 +288,7 @@ fn a_host_that_came_back_empty_is_coming_up_at_both_ends() {
             1 networks, 6 hosts, 10 links
             ComingUp ComingUp: network n: the tunnel between p2/f and p2/d is coming up
             ComingUp ComingUp: network n: the tunnel between p2/f and p2/e is coming up
+            Note LateLearning: max-revalidator is unset on p2/f, and its default is too high for n: without a leader, a VM that only answers can stay unreachable after a center dies, until the next ARP request
             Note Changing: p2/d: 1 row is being changed
         "#]],
     );
@@ -406,6 +408,7 @@ mod members;
 mod mesh;
 mod outages;
 mod removals;
+mod revalidator;
 mod shared;
 mod sickness;
 mod sites;

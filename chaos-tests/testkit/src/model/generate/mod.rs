@@ -361,10 +361,11 @@ pub fn operation() -> impl Strategy<Value = Operation> {
         2 => (1..6_u64, 0..7_usize, 1..6_u64).prop_map(|(node, verb, other)| {
             Operation::ChangeMembers(member_change(NodeId(node), verb, NodeId(other)))
         }),
-        1 => (option::of(any::<u32>()), option::of(any::<bool>()), tunnels()).prop_map(|it| {
-            let (bfd_budget, is_active, default_tunnels) = it;
+        1 => (option::of(any::<u32>()), option::of(any::<bool>()), tunnels(), any::<Option<bool>>()).prop_map(|it| {
+            let (bfd_budget, is_active, default_tunnels, set_max_revalidator) = it;
             let mode = is_active.map(|is_active| if is_active { Mode::Active } else { Mode::ReadOnly });
-            Operation::ChangeSettings(SettingsChange { bfd_budget, mode, default_tunnels, ..Default::default() })
+            let change = SettingsChange { bfd_budget, mode, default_tunnels, ..Default::default() };
+            Operation::ChangeSettings(SettingsChange { set_max_revalidator, ..change })
         }),
     ]
 }

@@ -43,6 +43,7 @@ fn network() -> NetworkView {
         silent_pools: Vec::new(),
         firewall: None,
         still_open: Vec::new(),
+        failover_risks: Vec::new(),
         bridges: [("p1".to_owned(), "ast1".to_owned()), ("p2".to_owned(), "ast1".to_owned())].into(),
         is_encrypted: false,
         authentication: v1::Authentication::Keys.into(),

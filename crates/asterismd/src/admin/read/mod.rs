@@ -130,6 +130,9 @@ impl Reader {
             message.sharing = sharers.sharing(network, request.network.is_some());
             if let Some(leading) = &shown.leading {
                 message.status = Some(live::network_status(&view.state, leading, network));
+                if request.network.is_some() {
+                    message.failover_risks = live::failover_risks(&view.state, leading, network);
+                }
                 message.conversion = live::conversion(&view.state, leading, network);
                 message.gateway = live::gateway(&view.state, leading, network);
                 pool_vms::add(&view.state, leading, network, &mut message);

@@ -6,7 +6,7 @@ pub mod losses;
 pub mod paths;
 mod traffic;
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use asterism_api::{convert, v1};
 use asterism_model::{
@@ -14,8 +14,11 @@ use asterism_model::{
     StoredFence, target::is_carrier_network,
 };
 use asterism_planner::{
-    Drift, Finding, HealthTimeouts, LaneStatus, Phase, SessionEvidence, Verdict, budget, finding::Motion,
-    unseen, verify::is_detached, whatif::election_time,
+    Drift, Finding, HealthTimeouts, LaneStatus, Phase, SessionEvidence, Targets, Verdict, budget,
+    finding::Motion,
+    unseen,
+    verify::{is_detached, late_learning_notes},
+    whatif::election_time,
 };
 
 use crate::{base::clock::Clock, leader::LeadingView};
@@ -272,6 +275,12 @@ pub fn still_open(state: &NetworkState, leading: Option<&LeadingView>, network: 
     let lanes = leading.map(|leading| leading.lanes.as_slice()).unwrap_or_default();
     let open = unseen::still_open(state, lanes, |it| it.way.network() == Some(network));
     open.iter().map(|it| it.text(state)).collect()
+}
+
+/// Why a failover may leave a VM unreachable, each with its remedy.
+pub fn failover_risks(state: &NetworkState, leading: &LeadingView, network: &PrivateNetwork) -> Vec<String> {
+    let targets = Targets::with(state, Arc::clone(&leading.budget));
+    late_learning_notes(&targets, &leading.evidence, [network]).iter().map(|note| note.join("; ")).collect()
 }
 
 /// Probes are not counted: no traffic depends on them.

@@ -25,8 +25,10 @@ proptest! {
         let (old, new) = (Targets::of(&before), Targets::of(&after));
         let found = affected((&before, old.budget()), (&after, new.budget()));
         for host in before.hosts().keys().chain(after.hosts().keys()) {
-            let (mut old, mut new) = (old.host(*host).bridges, new.host(*host).bridges);
+            let (old, new) = (old.host(*host), new.host(*host));
             let scope = found.get(host).cloned().unwrap_or_else(Scope::none);
+            prop_assert!(old.needs_revalidator == new.needs_revalidator || !scope.is_empty());
+            let (mut old, mut new) = (old.bridges, new.bridges);
             old.retain(|network, _| !scope.contains(*network));
             new.retain(|network, _| !scope.contains(*network));
             prop_assert_eq!(old, new, "{} is affected, and only {:?} is named", host, scope);

@@ -33,6 +33,7 @@ pub fn changed(before: &ObservedHost, after: &ObservedHost) -> Scope {
     }
     if before.lacks_protected_ports != after.lacks_protected_ports
         || before.qinq != after.qinq
+        || before.revalidator != after.revalidator
         || before.ovs_version != after.ovs_version
         || before.site_bridges != after.site_bridges
         || before.probe_bridge != after.probe_bridge

@@ -46,15 +46,13 @@ fn assert_kept_after(seed: u64, cause: &[&str]) {
 #[test]
 fn idle_vms_are_reached_because_of_a_flush() {
     for (seed, options, without_flush) in [
-        (9, without_sites(), Breakage::ConversionsUnflushed),
-        (1798692320620663, without_sites(), Breakage::StarsUnflushed),
-        (1798710608448344, own_tunnels(), Breakage::GatewaysUnflushed),
-        (1798717802411051, own_tunnels(), Breakage::StarsUnflushed),
-        (1798721664552818, Options::default(), Breakage::MemberEndsUnflushed),
-        (1798722175413831, Options::default(), Breakage::TrunksUnflushed),
+        (1798722175413831, without_sites(), Breakage::ConversionsUnflushed),
+        (9, without_sites(), Breakage::StarsUnflushed),
+        (4, own_tunnels(), Breakage::GatewaysUnflushed),
+        (9, Options::default(), Breakage::MemberEndsUnflushed),
+        (9, Options::default(), Breakage::TrunksUnflushed),
         (102, Options::default(), Breakage::MeshesUnflushed),
-        (1798722175413492, Options::default(), Breakage::StarsUnflushed),
-        (1798764447220539, Options::default(), Breakage::TrunkEndsUnflushed),
+        (9, Options::default(), Breakage::TrunkEndsUnflushed),
     ] {
         assert_kept(&run(seed, &options));
         let violation = run(seed, &Options { broken: Some(without_flush), ..options }).violation;
@@ -172,7 +170,7 @@ fn bfd_intervals_follow_a_standby_whose_tunnels_stay() {
 
 #[test]
 fn a_suspicion_ends_by_time_if_the_network_of_its_sentinel_is_deleted() {
-    let seed = 2812015933;
+    let seed = 2;
     assert_kept_with_few_vms(seed, plan_of(seed, &without_sites()), &["Down", "DeleteNetwork"]);
 }
 

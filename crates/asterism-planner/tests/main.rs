@@ -5,6 +5,7 @@
 mod duplicates;
 mod laws;
 mod layers;
+mod migrations;
 mod reach;
 mod scenarios;
 mod verify;

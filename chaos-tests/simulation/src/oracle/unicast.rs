@@ -2,7 +2,7 @@
 //! right. So whenever a network has rested for the time of a repair, a unicast frame must reach each VM from
 //! each switch whose broadcasts reach it. The site's switch is one of them.
 //!
-//! Each excuse is a limit in FAILURES or GATEWAY. It removes only the entries that are wrong at that moment.
+//! The one excuse is a limit in GATEWAY: the site's switch is wrong about a VM that nothing can announce.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,6 +21,8 @@ use crate::sim::{
 const PROBED_EACH: Duration = Duration::from_millis(100);
 /// The time for a flush, after BFD has shown a change.
 const REPAIR: Duration = Duration::from_millis(300);
+/// The time for a change that the leader did not see, from when it reaches all hosts.
+const LATE_REPAIR: Duration = Duration::from_millis(1500);
 /// The time for a gateway's rounds of announcements.
 const GATEWAY_REPAIR: Duration = Duration::from_millis(1500);
 /// The root announces five VMs a second.
@@ -38,16 +40,6 @@ struct Repair {
     rests_since: Time,
     /// Whether the leader may have missed a change.
     is_unseen: bool,
-}
-
-#[derive(Clone, Copy)]
-enum Excuse {
-    /// A flush needs a leader that saw the change.
-    Unseen,
-    /// Stars rely on the hypervisor's announcement.
-    Migration,
-    /// The site's switch can only be corrected by an announcement.
-    Forgotten,
 }
 
 impl Unicast {
@@ -71,17 +63,9 @@ impl World {
         self.oracles.unicast.disturb(network, self.now, is_unseen);
     }
 
-    /// A VM has moved between two machines.
-    pub fn note_migration(&mut self, network: NetworkId, mac: Mac, machines @ [from, _]: [usize; 2]) {
-        let is_unseen = machines.into_iter().any(|machine| self.is_out_of_reach(Switch::Host(machine)));
-        self.oracles.unicast.disturb(network, self.now, is_unseen);
-        // The hosts have stars until the leader has applied the conversion.
-        let applied = self.consensus.leader.and_then(|leader| self.replicas[leader].state.topology(network));
-        if !self.is_mesh(network) || applied.is_some_and(|topology| !topology.is_mesh()) {
-            self.excuse(network, mac, Excuse::Migration);
-        } else if self.machines[from].unshown_vms.contains(&mac) {
-            self.excuse(network, mac, Excuse::Unseen);
-        }
+    /// A VM has only one port again, perhaps on another host.
+    pub fn note_move(&mut self, network: NetworkId) {
+        self.oracles.unicast.disturb(network, self.now, self.has_host_out_of_reach(network));
     }
 
     /// Checks each network whose repair must have ended.
@@ -98,21 +82,22 @@ impl World {
         for (network, mut repair) in std::mem::take(&mut self.oracles.unicast.repairs) {
             if self.is_unsettled(network) {
                 repair.rests_since = now + PROBED_EACH;
+                repair.is_unseen |= self.has_host_out_of_reach(network);
             }
-            let (rest, has_gateway) = (now.since(repair.rests_since), self.has_gateway(network));
-            let macs = Vec::from_iter(self.segments[&network].vms.keys().copied());
-            // A network with a gateway is repaired whatever the leader has seen.
-            if !has_gateway && rest >= PROBED_EACH && std::mem::take(&mut repair.is_unseen) {
-                macs.iter().for_each(|mac| self.excuse(network, *mac, Excuse::Unseen));
-            }
-            let limit = if has_gateway { GATEWAY_REPAIR + macs.iter().map(|_| BEACON).sum() } else { REPAIR };
-            if rest < limit {
+            let vms = self.segments[&network].vms.iter();
+            let macs = Vec::from_iter(vms.filter(|(_, vm)| !vm.is_moving()).map(|(mac, _)| *mac));
+            let limit = match (self.has_gateway(network), repair.is_unseen) {
+                (true, _) => GATEWAY_REPAIR + macs.iter().map(|_| BEACON).sum(),
+                (false, true) => LATE_REPAIR,
+                (false, false) => REPAIR,
+            };
+            if now.since(repair.rests_since) < limit {
                 self.oracles.unicast.repairs.insert(network, repair);
                 continue;
             }
             for mac in macs {
                 if !can_be_announced(&self.segments[&network], mac) {
-                    self.excuse(network, mac, Excuse::Forgotten);
+                    self.excuse_site(network, mac);
                 }
                 let verdict = self.probe(network, mac);
                 self.judge("unicast", verdict);
@@ -149,15 +134,10 @@ impl World {
         Ok(())
     }
 
-    fn excuse(&mut self, network: NetworkId, mac: Mac, excuse: Excuse) {
+    fn excuse_site(&mut self, network: NetworkId, mac: Mac) {
         let segment = self.segments.entry(network).or_default();
-        for switch in wrong_switches(segment, mac) {
-            self.tally.count(match (excuse, switch) {
-                (Excuse::Unseen, _) => "addresses excused: no leader saw the change",
-                (Excuse::Migration, _) => "addresses excused: a migration in stars",
-                (Excuse::Forgotten, Switch::Site(_)) => "addresses excused: nothing can announce the VM",
-                (Excuse::Forgotten, Switch::Host(_) | Switch::Trunk(..)) => continue,
-            });
+        for switch in wrong_switches(segment, mac).into_iter().filter(|switch| switch.machine().is_none()) {
+            self.tally.count("addresses excused: nothing can announce the VM");
             segment.learned.remove(&(switch, mac));
         }
     }
@@ -170,10 +150,13 @@ impl World {
             self.machines.iter().filter(|it| it.is_probe_due).flat_map(|it| &it.db.rows.vlan_probes);
         self.fabric.ends.values().any(|end| end.coming != end.reported && carries(end.network))
             || due.any(|probe| probe.id.network == network)
-            || switches.into_iter().any(|switch| match switch {
-                Switch::Host(_) | Switch::Trunk(..) => self.is_out_of_reach(switch),
-                Switch::Site(_) => !self.has_gateway(network),
-            })
+            || self.has_host_out_of_reach(network)
+            || switches.iter().any(|switch| matches!(switch, Switch::Site(_))) && !self.has_gateway(network)
+    }
+
+    fn has_host_out_of_reach(&self, network: NetworkId) -> bool {
+        let switches = BTreeSet::from_iter(self.segments[&network].interfaces.iter().map(|end| end.switch));
+        switches.into_iter().any(|switch| self.is_out_of_reach(switch))
     }
 
     /// Whether a host forwards frames, while no leader can read and write its rows without delay.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use asterism_model::{NetworkId, RowUuid};
 
-use super::Time;
+use super::{Time, migration::Migration};
 
 /// The switches and VMs of one network.
 #[derive(Default)]
@@ -25,6 +25,9 @@ pub struct Vm {
     pub is_idle: bool,
     /// Whether its row shows its address.
     pub is_in_inventory: bool,
+    /// Whether its row shows an id.
+    pub has_id: bool,
+    pub migration: Option<Migration>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

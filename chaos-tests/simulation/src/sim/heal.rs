@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::{
     Time,
+    ethernet::Vm,
     inject::EXAMINED_EACH,
     session::Order,
     world::{SimEvent, World},
@@ -46,7 +47,11 @@ impl World {
     pub fn examine(&mut self) {
         self.unplug_unwanted();
         self.delete_unserved_guests();
-        let differs = self.what_differs(self.healing.as_ref().and_then(|healing| healing.sound));
+        let differs = if self.segments.values().flat_map(|segment| segment.vms.values()).any(Vm::is_moving) {
+            Err("a VM is still migrating".to_owned())
+        } else {
+            self.what_differs(self.healing.as_ref().and_then(|healing| healing.sound))
+        };
         if let Some(&lasting) = self.on.first() {
             self.watch_sickness(lasting, differs.is_ok());
             return self.later(EXAMINED_EACH, SimEvent::Examines);

@@ -16,7 +16,7 @@ use super::{
     Breakage,
     ethernet::{Arrivals, Entry, Frame, Interface, LOCAL, Mac, Switch},
     vms::address,
-    world::{SimEvent, World},
+    world::World,
 };
 
 /// The default lifetime of a learned address.
@@ -35,7 +35,8 @@ impl World {
                 continue;
             }
             let before = segment.interfaces.clone();
-            let announcing = segment.reconfigure(interfaces);
+            self.send_before_change(network);
+            let announcing = self.segments.entry(network).or_default().reconfigure(interfaces);
             self.note_paths(network, &before);
             for active in announcing {
                 let is_left = |end: &&Interface| {
@@ -47,7 +48,7 @@ impl World {
                 self.tally.count("announcements of bonds");
                 self.announce(network, &active, if left.is_some() { LOST_PERCENT } else { 0 });
                 if let Some(left) = left {
-                    self.count_last_frame(network, left);
+                    self.count_after_switchover(network, left);
                 }
             }
         }
@@ -114,8 +115,8 @@ impl World {
     }
 
     pub fn learn(&mut self, network: NetworkId, mac: Mac, arrivals: &Arrivals) {
-        let segment = self.segments.entry(network).or_default();
         for &(switch, port) in arrivals {
+            let segment = self.segments.entry(network).or_default();
             // A firewall's flows deliver to each local VM, wherever it was before.
             let has_flows = |machine: usize| self.machines[machine].db.rows.tunnel_bridge(network).is_some();
             if port != LOCAL && matches!(switch, Switch::Host(machine) if has_flows(machine)) {
@@ -124,7 +125,10 @@ impl World {
             let ageing = if switch.machine().is_some() { self.ageing } else { AGEING };
             if port == LOCAL || segment.interfaces.iter().any(|end| (end.switch, end.port) == (switch, port))
             {
-                segment.learned.insert((switch, mac), Entry { port, expires: self.now + ageing });
+                let known = segment.learned.insert((switch, mac), Entry { port, expires: self.now + ageing });
+                if let Some(machine) = switch.machine().filter(|_| known.is_none_or(|it| it.port != port)) {
+                    self.wake_revalidators(machine);
+                }
             }
         }
     }
@@ -141,6 +145,7 @@ impl World {
     fn flush(&mut self, machine: usize, port: RowUuid, name: &str) {
         self.trace.note(self.now, format_args!("{} flushes {name}", self.machines[machine].label));
         self.segments.values_mut().for_each(|segment| segment.flush(machine, port));
+        self.wake_revalidators(machine);
     }
 
     fn announce(&mut self, network: NetworkId, exit: &Interface, lost_percent: u64) {
@@ -153,19 +158,6 @@ impl World {
         for mac in macs {
             self.learn(network, mac, &self.segments[&network].send_through(exit, Frame::Flooded));
         }
-    }
-
-    /// A bond has left a tunnel that works. Revalidators count a VM's last broadcast late, and learn the old
-    /// path from it again. The bond's own switch does so from the copy that it had dropped (ADR 27).
-    fn count_last_frame(&mut self, network: NetworkId, left: &Interface) {
-        let segment = &self.segments[&network];
-        let Some(home) = left.switch.machine().map(Switch::Host) else { return };
-        let is_local = |mac: &Mac| segment.port_of(home, *mac) == Some(LOCAL);
-        let talks = |mac: &Mac| segment.vms.get(mac).is_some_and(|vm| !vm.is_idle);
-        let Some(mac) = segment.behind(left).into_iter().filter(is_local).find(talks) else { return };
-        let arrivals = segment.send_through(left, Frame::Flooded);
-        let delay = self.rng.frames.millis(8, 84);
-        self.later(delay, SimEvent::Relearns(network, mac, arrivals));
     }
 
     /// The planted bug that drops this kind of flush.

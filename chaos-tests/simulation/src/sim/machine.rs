@@ -18,7 +18,7 @@ use asterism_testkit::{
 
 use super::{
     Breakage, Time,
-    ethernet::Mac,
+    counting::Uncounted,
     session::{Order, Work},
     world::World,
 };
@@ -64,8 +64,7 @@ pub struct Machine {
     shown: BTreeMap<RowUuid, Shown>,
     /// VMs by bridge: ports that are not ours.
     pub plugged: BTreeMap<String, usize>,
-    /// The VMs that were plugged since its last picture.
-    pub unshown_vms: BTreeSet<Mac>,
+    pub uncounted: Vec<Uncounted>,
     /// Whether the database was restored, and still differs from its target or causes a loop.
     pub is_restored: bool,
     /// Whether the database was restored after a leader had cleaned it and proposed to forget the host.
@@ -115,7 +114,7 @@ impl Machine {
             backups: Vec::new(),
             shown: BTreeMap::new(),
             plugged: BTreeMap::new(),
-            unshown_vms: BTreeSet::new(),
+            uncounted: Vec::new(),
             is_restored: false,
             is_restored_after_cleanup: false,
             last_by_hand: BY_HAND,

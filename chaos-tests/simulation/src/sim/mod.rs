@@ -6,6 +6,7 @@
 pub mod broken;
 mod clocks;
 pub mod consensus;
+mod counting;
 pub mod ethernet;
 pub mod fabric;
 pub mod faults;
@@ -17,6 +18,7 @@ mod learning;
 mod links;
 pub mod machine;
 mod maintenance;
+mod migration;
 pub mod operator;
 mod options;
 mod paths;

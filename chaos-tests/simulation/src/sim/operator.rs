@@ -248,7 +248,10 @@ impl World {
     }
 
     fn next_operation(&mut self, number: usize) -> Operation {
-        let operation = self.draw_operation(number);
+        let mut operation = self.draw_operation(number);
+        if let Operation::CreateNetwork(spec) = &mut operation {
+            self.prefer_hosts(spec);
+        }
         let operation = self.use_vlans(operation);
         let operator = &mut self.operators[number];
         let networks = operator.known();
@@ -262,6 +265,16 @@ impl World {
         let state = self.consensus.state();
         let operation = sharing::mix(rng, state, &networks, operation);
         if operator.shares_gateways { sharing::share_gateways(rng, state, operation) } else { operation }
+    }
+
+    /// Some pools of a new network get a preferred host, whose failback then meets the other faults.
+    fn prefer_hosts(&mut self, spec: &mut NetworkSpec) {
+        for (pool, attachment) in &mut spec.pools {
+            let hosts =
+                Vec::from_iter(self.machines.iter().map(|it| &it.label).filter(|it| it.pool == *pool));
+            let preferred = self.rng.vms.pick(&hosts).filter(|_| self.rng.vms.chance(25));
+            attachment.preferred_host = preferred.map(|label| label.host.clone());
+        }
     }
 
     fn draw_operation(&mut self, number: usize) -> Operation {

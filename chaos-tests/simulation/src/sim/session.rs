@@ -425,7 +425,6 @@ impl World {
         if self.broken == Some(Breakage::OldPictures) && was_shown {
             return;
         }
-        self.machines[machine].unshown_vms.clear();
         let mut picture = self.picture(machine);
         picture.callback =
             (self.has_firewalls || self.measures_paths()).then(|| super::firewalls::callback(replica));

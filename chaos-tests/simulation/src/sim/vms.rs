@@ -1,11 +1,10 @@
-//! VMs start, send broadcasts, migrate and stop. Most are idle: they only answer, so they correct no switch.
+//! VMs start, send broadcasts and stop. Most are idle: they only answer, so they correct no switch.
 
-use asterism_model::{
-    BfdState, NetworkId, ObservedBridge, ObservedGuest, RowUuid, Topology, trunk::is_trunk,
-};
+use asterism_model::{NetworkId, ObservedBridge, ObservedGuest, RowUuid, Topology, trunk::is_trunk};
 
 use super::{
     ethernet::{Frame, LOCAL, Mac, Switch, Vm},
+    migration::Migration,
     world::{SimEvent, World},
 };
 
@@ -59,30 +58,33 @@ impl World {
         let Some(row) = self.bridge_of(machine, network) else { return };
         let vms = &self.segments.entry(network).or_default().vms;
         match vms.iter().find(|(_, vm)| vm.machine == machine) {
-            Some((&mac, &vm)) if self.rng.frames.chance(5) => self.migrate(network, mac, vm, row),
+            Some((&mac, &vm)) if vm.migration.is_none() && self.rng.frames.chance(10) => {
+                self.move_vm(network, mac, vm);
+            }
             Some((&mac, vm)) if !vm.is_idle => self.broadcast(network, mac),
             None if self.machines[machine].switches() => self.start_vm(machine, row),
             Some(_) | None => {}
         }
     }
 
-    /// Stops a machine's VMs whose ports are gone. Its switch forgets them; other switches don't.
+    /// Stops a machine's VMs whose ports are gone. Its switch forgets these ports; other switches don't.
     pub fn stop_unplugged_vms(&mut self, machine: usize) {
         let bridges = &self.machines[machine].db.rows.bridges;
-        let is_plugged = |name: String| bridges.values().any(|bridge| bridge.guests.contains_key(&name));
+        let is_plugged =
+            |mac: Mac| bridges.values().any(|bridge| bridge.guests.contains_key(&port_name(mac)));
         for segment in self.segments.values_mut() {
-            for (mac, _) in
-                segment.vms.extract_if(.., |mac, vm| vm.machine == machine && !is_plugged(port_name(*mac)))
-            {
-                segment.learned.retain(|(_, known), entry| (*known, entry.port) != (mac, LOCAL));
-            }
+            segment.vms.retain(|mac, vm| vm.machine != machine || is_plugged(*mac));
+            segment.learned.retain(|(switch, mac), entry| {
+                (*switch, entry.port) != (Switch::Host(machine), LOCAL) || is_plugged(*mac)
+            });
         }
     }
 
+    /// Lets a VM send a broadcast, unless it has stopped or paused.
     pub fn broadcast(&mut self, network: NetworkId, mac: Mac) {
         let segment = &self.segments[&network];
-        let machine = segment.vms[&mac].machine;
-        if self.machines[machine].switches() {
+        let Some(&Vm { machine, migration, .. }) = segment.vms.get(&mac) else { return };
+        if self.machines[machine].switches() && !matches!(migration, Some(Migration::Paused { .. })) {
             self.learn(network, mac, &segment.send_from(Switch::Host(machine), Frame::Flooded));
         }
     }
@@ -97,49 +99,55 @@ impl World {
 
     fn start_vm(&mut self, machine: usize, row: RowUuid) {
         let Some(network) = self.machines[machine].db.rows.bridges[&row].network else { return };
-        let vm =
-            Vm { machine, is_idle: self.rng.frames.chance(70), is_in_inventory: self.rng.frames.chance(70) };
+        let [is_idle, is_in_inventory, has_id] = [70, 70, 50].map(|percent| self.rng.frames.chance(percent));
         self.last_mac += 1;
-        self.plug(network, self.last_mac, vm, row);
+        self.plug(network, self.last_mac, Vm { machine, is_idle, is_in_inventory, has_id, migration: None });
         self.broadcast(network, self.last_mac);
     }
 
-    /// Moves a VM from a running host, or restarts that of a host whose failure BFD has shown.
-    fn migrate(&mut self, network: NetworkId, mac: Mac, vm: Vm, from: RowUuid) {
-        let machine = self.rng.frames.index(self.machines.len());
-        let can_receive = machine != vm.machine && self.machines[machine].switches();
-        let Some(to) = self.bridge_of(machine, network).filter(|_| can_receive) else { return };
-        let owner = self.consensus.state().owner_id(network);
-        let has_failed = self.fabric.ends.iter().any(|((near, _), end)| {
-            (*near, end.network, end.reported) == (machine, owner, BfdState::Down)
-                && end.peer.is_some_and(|(far, _)| far == vm.machine)
+    /// Lets a VM run on its machine, which has the network's bridge.
+    pub(super) fn plug(&mut self, network: NetworkId, mac: Mac, vm: Vm) {
+        self.add_port(vm.machine, network, mac, vm);
+        self.segments.entry(network).or_default().vms.insert(mac, vm);
+    }
+
+    pub(super) fn can_plug(&self, machine: usize, network: NetworkId, mac: Mac) -> bool {
+        self.machines[machine].switches()
+            && self.bridge_of(machine, network).is_some()
+            && !self.has_port(machine, mac)
+    }
+
+    pub(super) fn has_port(&self, machine: usize, mac: Mac) -> bool {
+        self.bridge_with_port(machine, mac).is_some()
+    }
+
+    pub(super) fn add_port(&mut self, machine: usize, network: NetworkId, mac: Mac, vm: Vm) {
+        let row = self.bridge_of(machine, network).expect("the caller has found this bridge");
+        let label = &self.machines[machine].label;
+        self.trace.note(self.now, format_args!("vm{mac} of {network} gets a port on {label}"));
+        let guest = ObservedGuest {
+            mac: if vm.is_in_inventory { address(mac) } else { String::new() },
+            vm: if vm.has_id { mac.to_string() } else { String::new() },
+            ..ObservedGuest::default()
+        };
+        self.edit_guests(machine, row, |bridge| {
+            bridge.guests.insert(port_name(mac), guest);
+            bridge.foreign_ports += 1;
         });
-        if !self.machines[vm.machine].switches() && !has_failed {
-            return;
-        }
-        self.tally.count("VMs migrated");
-        self.edit_guests(vm.machine, from, |bridge| {
+    }
+
+    pub(super) fn remove_port(&mut self, machine: usize, mac: Mac) {
+        let Some(row) = self.bridge_with_port(machine, mac) else { return };
+        self.trace.note(self.now, format_args!("vm{mac} loses its port on {}", self.machines[machine].label));
+        self.edit_guests(machine, row, |bridge| {
             bridge.guests.remove(&port_name(mac));
             bridge.foreign_ports = bridge.foreign_ports.saturating_sub(1);
         });
-        self.plug(network, mac, Vm { machine, ..vm }, to);
-        // The hypervisor's announcement may be missing.
-        if self.rng.frames.chance(70) {
-            self.broadcast(network, mac);
-        }
-        self.note_migration(network, mac, [vm.machine, machine]);
     }
 
-    fn plug(&mut self, network: NetworkId, mac: Mac, vm: Vm, row: RowUuid) {
-        self.trace
-            .note(self.now, format_args!("vm{mac} of {network} runs on {}", self.machines[vm.machine].label));
-        let shown = if vm.is_in_inventory { address(mac) } else { String::new() };
-        self.edit_guests(vm.machine, row, |bridge| {
-            bridge.guests.insert(port_name(mac), ObservedGuest { mac: shown, ..ObservedGuest::default() });
-            bridge.foreign_ports += 1;
-        });
-        self.machines[vm.machine].unshown_vms.insert(mac);
-        self.segments.entry(network).or_default().vms.insert(mac, vm);
+    fn bridge_with_port(&self, machine: usize, mac: Mac) -> Option<RowUuid> {
+        let mut bridges = self.machines[machine].db.rows.bridges.iter();
+        bridges.find(|(_, bridge)| bridge.guests.contains_key(&port_name(mac))).map(|(row, _)| *row)
     }
 
     fn edit_guests(&mut self, number: usize, row: RowUuid, edit: impl FnOnce(&mut ObservedBridge)) {
@@ -150,6 +158,7 @@ impl World {
             machine.plugged.insert(bridge.name.clone(), bridge.foreign_ports);
         });
         self.stop_unplugged_vms(number);
+        self.wake_revalidators(number);
         self.changed(number);
     }
 

@@ -17,7 +17,7 @@ use asterism_testkit::host::Link;
 use super::{
     Breakage, Fault, Options, Rng, Tally, Time, Violation,
     consensus::Consensus,
-    ethernet::{Arrivals, Mac, Segment},
+    ethernet::{Mac, Segment, Vm},
     fabric::{Fabric, Place},
     learning::{AGEING, SHORT_AGEING},
     machine::Machine,
@@ -130,8 +130,11 @@ pub enum SimEvent {
     Operator(usize, OperatorEvent),
     Vms,
     Traffic,
-    /// Switches count a VM's earlier frame, and learn from it again.
-    Relearns(NetworkId, Mac, Arrivals),
+    Migrates(NetworkId, Mac),
+    Announces(NetworkId, Mac),
+    Restarts(NetworkId, Mac, Vm),
+    /// The revalidators of a machine's switch run.
+    Counts(usize),
     Probes,
 }
 
@@ -317,7 +320,10 @@ impl World {
             SimEvent::Operator(operator, news) => self.operator_event(operator, news),
             SimEvent::Vms => self.start_or_stop_vm(),
             SimEvent::Traffic => self.use_networks(),
-            SimEvent::Relearns(network, mac, arrivals) => self.learn(network, mac, &arrivals),
+            SimEvent::Migrates(network, mac) => self.continue_migration(network, mac),
+            SimEvent::Announces(network, mac) => self.broadcast(network, mac),
+            SimEvent::Restarts(network, mac, vm) => self.restart_vm(network, mac, vm),
+            SimEvent::Counts(machine) => self.count_frames(machine),
             SimEvent::Probes => {
                 self.show_vlans();
                 let verdict = self.vlans_are_confirmed();

@@ -58,6 +58,8 @@ pub const BOND_STEP: Duration = secs(5);
 pub const RELEARNING: Duration = ms(150);
 /// The time until a second flush, which corrects what slow switches have learned during the first.
 pub const SECOND_FLUSH: Duration = secs(1);
+/// How long a switch keeps an address that sends nothing (schema: `Bridge.other_config:mac-aging-time`).
+pub const MAC_AGEING: Duration = secs(300);
 /// The longest time from an announcement to the beacons, even if paths keep changing.
 pub const BEACONS_LATEST: Duration = secs(5);
 /// How long a beacon stays after the switch has applied it.

@@ -31,6 +31,10 @@ pub fn add(lanes: &Lanes, view: View<'_>, job: &Job, found: &mut Difference) -> 
         Job::FlushTunnels => flush_ports(view, view.picture.ports_of(network), found),
         Job::FlushMemberEnds => flush_ends(view, members_with_vms(view), Side::Member, found),
         Job::FlushTrunkEnds => flush_ends(view, members_with_vms(view), Side::Trunk, found),
+        Job::FlushAllTrunkEnds => {
+            let links = view.picture.trunk_links.iter().filter(|(_, link)| link.trunk == Some(network));
+            flush_ends(view, links.map(|(member, _)| *member), Side::Trunk, found)
+        }
         Job::FlushTrunkEnd => flush_ends(view, [network], Side::Trunk, found),
         Job::FlushMemberEnd => flush_ends(view, [network], Side::Member, found),
         // The other jobs change the uplink, so each needs a transaction of its own.

@@ -6,10 +6,13 @@ use super::{
     new_paths::has_gateway,
     triggers::{Cause, Change, Trigger},
 };
-use crate::{evidence::TunnelEvidence, reconciler::hosts::Lanes};
+use crate::{
+    evidence::{TunnelEvidence, View},
+    reconciler::hosts::Lanes,
+};
 
 /// A leaf, the standby and the star-center of its pool, and those of the pool-center.
-const LONGEST_PATH: usize = 5;
+pub const LONGEST_PATH: usize = 5;
 
 /// What a host does once in a network, in this order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,8 +34,10 @@ pub enum Job {
     FlushTunnels,
     /// Flushes the members' ends of all links with VMs. A bridge may have learned its own VMs there.
     FlushMemberEnds,
-    /// Flushes the other ends, which may have VMs that left while no leader saw the host.
+    /// Flushes the trunk's ends of all links with VMs. The trunk's bridge then knows no more than the others.
     FlushTrunkEnds,
+    /// Flushes the trunk's ends of all links. They may have VMs that left while no leader saw the host.
+    FlushAllTrunkEnds,
     /// Flushes the trunk's end of this member's link.
     FlushTrunkEnd,
     /// Flushes its other end.
@@ -63,13 +68,11 @@ pub fn of(state: &NetworkState, lanes: &Lanes, Trigger { network, cause }: Trigg
             }
             jobs
         }
-        Cause::Change(Change::VmLeft(host), _) => {
-            let peers = hosts.filter(|peer| *peer != host);
-            peers.flat_map(|peer| [(peer, Job::Flush(host)), (peer, Job::FlushMemberEnds)]).collect()
-        }
         Cause::Change(Change::VmUnplugged(host), _) => vec![(host, Job::FlushTrunkEnd)],
-        Cause::Change(Change::VmPlugged(host), _) => vec![(host, Job::FlushMemberEnd)],
-        Cause::Unreported { host, peer } => vec![(host, Job::Flush(peer))],
+        Cause::Change(Change::VmArrived(host), _) => vec![(host, Job::FlushMemberEnd)],
+        Cause::Change(Change::VmLeft { host, peer }, _) | Cause::Unreported { host, peer } => {
+            vec![(host, Job::Flush(peer))]
+        }
         Cause::IdleVms => {
             let hosts = behind_gateway(state, network).into_iter();
             let exits = hosts.filter_map(|host| Some((host, exit(lanes, network, host)?)));
@@ -104,14 +107,20 @@ fn may_be_frozen(lanes: &Lanes, network: NetworkId, host: HostId) -> bool {
 pub fn exit(lanes: &Lanes, network: NetworkId, mut host: HostId) -> Option<HostId> {
     for _ in 0..LONGEST_PATH {
         let view = lanes.view(network, host)?;
-        let (_, uplink) = view.uplink()?;
-        if view.uses_patch() {
+        if view.uplink().is_some() && view.uses_patch() {
             return Some(host);
         }
-        let above = view.members(uplink).find(|peer| uplink.members() == 1 || view.sends_by(*peer))?;
+        let above = next_hop(view)?;
         host = lanes.view(network, above)?.lives(host).then_some(above)?;
     }
     None
+}
+
+/// The host to which a host of stars sends towards the root. `None` for the root, for a standby that sends
+/// into the VLAN, and for a bond that reports no member.
+pub fn next_hop(view: View<'_>) -> Option<HostId> {
+    let (_, uplink) = view.uplink()?;
+    view.members(uplink).find(|peer| uplink.members() == 1 || view.sends_by(*peer))
 }
 
 /// The networks and MAC addresses of a host's VMs whose frames can reach a VLAN.

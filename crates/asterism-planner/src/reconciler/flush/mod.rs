@@ -3,9 +3,10 @@
 //! A switch sends to a VM through the port on which it last saw the VM. When the path changes and the switch
 //! misses that, it sends into the old path until the VM sends something. A VM that only answers never does.
 //!
-//! One rule covers all changes of paths: when any host shows a [new one](new_paths), the whole network is
-//! flushed. The other [changes](Change) concern single VMs. Each change gets the same [rounds](Round) of
-//! flushes, and a flush takes three steps:
+//! So ports are flushed wherever an entry can be wrong. When any host shows a [new path](new_paths), or the
+//! leader may have missed one, that is the whole network. When a [VM has moved](moved_vms), it is the ports
+//! between its old and its new host. Each [change](Change) gets the same [rounds](Round) of flushes, and a
+//! flush takes three steps:
 //!
 //! 1. [`triggers`]: a picture shows a cause. It waits here for its time.
 //! 2. [`jobs`]: the cause becomes a [`Job`] for each host concerned. It waits here for a transaction.
@@ -17,6 +18,7 @@
 mod beacons;
 mod changes;
 mod jobs;
+mod moved_vms;
 mod new_paths;
 mod triggers;
 
@@ -31,6 +33,7 @@ use asterism_model::{HostId, NetworkId, NetworkState};
 use self::{
     changes::Progress,
     jobs::Job,
+    moved_vms::VmPorts,
     new_paths::has_gateway,
     triggers::{Cause, Change, Due, Round, Trigger},
 };
@@ -42,9 +45,12 @@ use crate::{Picture, Tick, diff::Difference, evidence::View, scope::Scope, timin
 
 #[derive(Default)]
 pub struct Flushes {
+    vm_ports: VmPorts,
     /// The changes that a host has shown while its switch lagged. They count again when it has applied them.
     unapplied: BTreeMap<HostId, BTreeSet<(NetworkId, Change)>>,
     triggers: BTreeMap<Trigger, Due>,
+    /// The hosts with a new session, by the trunks of their links. These links join the trunk's next flush.
+    unseen_links: BTreeMap<NetworkId, BTreeSet<HostId>>,
     jobs: BTreeMap<HostId, BTreeMap<NetworkId, Jobs>>,
     /// When the VMs behind a gateway last needed an announcement. Damped flaps do not count.
     unannounced_since: BTreeMap<NetworkId, Tick>,
@@ -66,10 +72,12 @@ struct Queued {
 
 impl Flushes {
     pub fn observe(&mut self, state: &NetworkState, lanes: &mut Lanes, seen @ Seen { host, .. }: Seen<'_>) {
-        let mut changes = triggers::moved_vms(state, seen);
+        let mut changes = triggers::of_movements(state, lanes, seen, self.vm_ports.observe(seen));
         for (network, delay) in new_paths::find(state, seen) {
-            changes.insert((network, Change::NewPath), delay);
-            if delay == timing::RELEARNING && has_gateway(state, network) {
+            changes.entry((network, Change::NewPath)).or_insert(delay);
+        }
+        for (&(network, change), &delay) in &changes {
+            if change == Change::NewPath && delay <= timing::RELEARNING && has_gateway(state, network) {
                 self.unannounced_since.insert(network, seen.now);
             }
         }
@@ -77,14 +85,24 @@ impl Flushes {
             self.unapplied.entry(host).or_default().extend(changes.keys());
         } else {
             let applied = self.unapplied.remove(&host).into_iter().flatten();
-            changes.extend(applied.map(|change| (change, timing::RELEARNING)));
+            for change in applied {
+                let delay = changes.entry(change).or_insert(timing::RELEARNING);
+                *delay = timing::RELEARNING.min(*delay);
+            }
         }
         for ((network, change), delay) in changes {
             self.schedule_rounds(network, change, delay, seen.now);
         }
-        for trigger in triggers::missed_announcements(state, seen) {
+        for trigger in triggers::missed_repairs(state, &self.vm_ports, seen) {
             self.schedule(trigger, Due::At(seen.now + timing::SECOND_FLUSH));
-            self.unannounced_since.insert(trigger.network, seen.now);
+            if has_gateway(state, trigger.network) {
+                self.unannounced_since.insert(trigger.network, seen.now);
+            }
+        }
+        if seen.is_new_session {
+            for trunk in seen.picture.trunk_links.values().filter_map(|link| link.trunk) {
+                self.unseen_links.entry(trunk).or_default().insert(host);
+            }
         }
         if seen.picture.lags {
             return;
@@ -125,6 +143,11 @@ impl Flushes {
             exists(network) && cause.host().is_none_or(|host| hosts.contains_key(&host))
         });
         self.unannounced_since.retain(|network, _| has_gateway(state, *network));
+        self.vm_ports.follow_state(state);
+        self.unseen_links.retain(|trunk, unseen| {
+            unseen.retain(|host| hosts.contains_key(host));
+            exists(trunk)
+        });
         self.unapplied.retain(|host, _| hosts.contains_key(host));
         self.jobs.retain(|host, jobs| {
             jobs.retain(|network, _| exists(network));
@@ -148,7 +171,9 @@ impl Flushes {
             for (cause, due) in cause.next(has_gateway(&context.state, network), now) {
                 self.schedule(Trigger { network, cause }, due);
             }
-            for (host, job) in jobs::of(&context.state, lanes, trigger) {
+            let unseen = cause.is_new_path().then(|| self.unseen_links.remove(&network)).flatten();
+            let links = unseen.into_iter().flatten().map(|host| (host, Job::FlushAllTrunkEnds));
+            for (host, job) in jobs::of(&context.state, lanes, trigger).into_iter().chain(links) {
                 self.queue(host, network, job, cause);
                 lanes.invalidate(Stale::Networks(host, Scope::of(network)));
             }

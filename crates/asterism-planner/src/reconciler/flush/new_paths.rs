@@ -1,7 +1,7 @@
 //! Finds the networks in which a host may forward frames on a new path.
 //!
-//! It does not matter which path that is, or why it changed. The loss of a plain tunnel does not count: a
-//! network has no loop, so frames have no other way until some host shows one.
+//! It does not matter which path that is, or why it changed. A lost tunnel counts too: the VMs of a dead host
+//! may start again anywhere, and that host never shows that they have left.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -74,8 +74,7 @@ fn delay_of_flush(before: View<'_>, after: View<'_>) -> Option<Duration> {
     }
     let [old, new] = [before, after].map(live_tunnels);
     let gained = new.iter().filter(|(peer, tunnel)| old.get(peer) != Some(tunnel));
-    // A bond that loses a member announces all addresses that its switch knows, also outdated ones.
-    let lost = old.iter().filter(|(peer, tunnel)| tunnel.is_bonded && !new.contains_key(peer));
+    let lost = old.iter().filter(|(peer, _)| !new.contains_key(peer));
     let failures = gained.chain(lost).map(|(peer, _)| {
         let flaps = after.evidence(*peer).filter(|tunnel| tunnel.lives() != before.lives(*peer));
         flaps.map_or(0, |tunnel| tunnel.failures)

@@ -193,16 +193,24 @@ fn a_second_change_gets_its_own_flush_and_does_not_postpone_the_first() {
 }
 
 #[test]
-fn a_new_leader_a_stopped_vm_and_a_lost_leaf_cause_no_flush() {
+fn a_new_leader_flushes_once_and_only_networks_with_vms() {
     let mut world = world_with_two_leaves();
     world.elect();
+    assert_eq!([950, 100, 5000].map(|milliseconds| flushes(&mut world, milliseconds)), [0, 1, 0]);
+    set_vms(&mut world, 0);
+    world.elect();
     assert_eq!(flushes(&mut world, 2000), 0);
-    set_vms(&mut world, 1);
-    assert_eq!(flushes(&mut world, 2000), 0);
+}
+
+/// Its VMs may start on any other host.
+#[test]
+fn a_lost_leaf_causes_a_flush() {
+    let mut world = world_with_two_leaves();
     world.set_reachable(LEAF, false);
+    assert_eq!(flushes(&mut world, 2000), 0);
     world.set_link_cut(LEAF, ROOT, true);
     world.set_link_cut(LEAF, STANDBY, true);
-    assert_eq!(flushes(&mut world, 2000), 0);
+    assert_eq!(flushes(&mut world, 2000), 2);
 }
 
 /// Its bond announces the VMs that it once had.

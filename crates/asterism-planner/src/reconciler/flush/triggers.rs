@@ -1,15 +1,23 @@
 //! The causes of flushes, and how a host's pictures show them.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use asterism_model::{BfdState, HostId, NetworkId, NetworkState, ObservedBridge, Topology};
+use asterism_model::{BfdState, HostId, NetworkId, NetworkState};
 
-use super::new_paths::with_gateway;
+use super::{
+    moved_vms::{Movements, VmPorts},
+    new_paths::with_gateway,
+};
 use crate::{
     Tick,
     evidence::View,
-    picture::unshared_bridges,
-    reconciler::{base::Wait, hosts::Seen},
+    reconciler::{
+        base::Wait,
+        hosts::{Lanes, Seen},
+    },
     timing,
 };
 
@@ -21,12 +29,10 @@ pub enum Change {
     NewPath,
     /// A VM has left a bridge with a link. The other bridge would keep its address, and announce it.
     VmUnplugged(HostId),
-    /// A bridge with a link to a mesh has a new VM, whose address it may have learned on the link.
-    VmPlugged(HostId),
-    /// A VM has left this host of a mesh, which forwards nothing. All others flush their port to it, since
-    /// the hypervisor's announcement may be missing. If the host has failed, any VM that starts may be from
-    /// there.
-    VmLeft(HostId),
+    /// A VM has come to a bridge with a link. That bridge may have learned it on the link.
+    VmArrived(HostId),
+    /// A VM that the host reached through its port to this peer is now [elsewhere](super::moved_vms).
+    VmLeft { host: HostId, peer: HostId },
 }
 
 /// The changes in each network, with the delay of their first flush.
@@ -77,7 +83,10 @@ impl Cause {
     /// `None` if it concerns the whole network.
     pub fn host(self) -> Option<HostId> {
         match self {
-            Self::Change(Change::VmLeft(host) | Change::VmUnplugged(host) | Change::VmPlugged(host), _)
+            Self::Change(
+                Change::VmLeft { host, .. } | Change::VmUnplugged(host) | Change::VmArrived(host),
+                _,
+            )
             | Self::Unreported { host, .. }
             | Self::BeaconRuns(host) => Some(host),
             Self::Change(Change::NewPath, _) | Self::IdleVms => None,
@@ -121,7 +130,7 @@ impl Cause {
             Self::Change(Change::NewPath, Round::AfterLastChange | Round::Repetition) => {
                 "a further flush of MAC addresses"
             }
-            Self::Change(Change::VmLeft(_) | Change::VmUnplugged(_) | Change::VmPlugged(_), _) => {
+            Self::Change(Change::VmLeft { .. } | Change::VmUnplugged(_) | Change::VmArrived(_), _) => {
                 "a flush of MAC addresses, since a VM has moved"
             }
             Self::Unreported { .. } => "its switch to report the state of a tunnel",
@@ -131,52 +140,58 @@ impl Cause {
     }
 }
 
-/// The announcements that the VLAN of a gateway may have missed.
-pub fn missed_announcements(state: &NetworkState, seen @ Seen { picture, .. }: Seen<'_>) -> Vec<Trigger> {
-    let cause = |network| {
-        // An earlier leader may have left some undone. One late round is enough: the change is over, and the
-        // switches are busy with the new leader.
-        let Some(before) = seen.before else {
-            return Some(Cause::Change(Change::NewPath, Round::Repetition));
-        };
+/// The repairs that nobody may have made.
+///
+/// Before a new session, the leader saw neither the host's paths nor its VMs. An earlier leader may also have
+/// left flushes undone. One late round is enough: the change is over, and the switches are busy with the new
+/// leader.
+pub fn missed_repairs(state: &NetworkState, ports: &VmPorts, seen: Seen<'_>) -> BTreeSet<Trigger> {
+    let gateways = with_gateway(state, seen.picture);
+    let Some(before) = seen.before.filter(|_| !seen.is_new_session) else {
+        let networks = seen.picture.bridges.values().filter_map(|bridge| bridge.network);
+        let owners = networks.filter(|id| ports.is_used(*id)).map(|id| state.owner_id(id));
+        let cause = Cause::Change(Change::NewPath, Round::Repetition);
+        return owners.chain(gateways).map(|network| Trigger { network, cause }).collect();
+    };
+    // VMs get no beacons while a host ends their way as a standby.
+    let has_become_root = |&network: &NetworkId| {
         let is_root =
             |picture| View { picture, network }.patch_port().is_some_and(|port| port.interfaces.is_empty());
-        // VMs get no beacons while a host on their way does not answer, or ends it as a standby.
-        (seen.is_new_session || is_root(picture) && !is_root(before)).then_some(Cause::IdleVms)
+        is_root(seen.picture) && !is_root(before)
     };
-    with_gateway(state, picture)
-        .filter_map(|network| Some(Trigger { network, cause: cause(network)? }))
-        .collect()
+    gateways.filter(has_become_root).map(|network| Trigger { network, cause: Cause::IdleVms }).collect()
 }
 
-/// The changes that concern single VMs, in the difference between two pictures.
-pub fn moved_vms(state: &NetworkState, Seen { host, before, picture, .. }: Seen<'_>) -> Changes {
-    let mut found = Changes::new();
-    let Some(before) = before else { return found };
-    // The bridge is gone if the host has rebooted.
-    for (earlier, bridge) in unshared_bridges(before, picture) {
-        let Some(id) = earlier.network else { continue };
-        let network = state.owner_id(id);
-        let has_link = network != id || picture.tunnel_bridge(id).is_some();
-        let is_mesh = state.topologies().get(&network).is_some_and(Topology::is_mesh);
-        if has_other_vm(earlier, bridge) {
-            if has_link {
-                found.insert((id, Change::VmUnplugged(host)), timing::RELEARNING);
-            }
-            if is_mesh {
-                found.insert((network, Change::VmLeft(host)), Duration::ZERO);
-            }
+/// The changes that follow from VMs that have stopped or moved.
+///
+/// After a move, the first flush comes at once. It makes each switch count the VM's last packets, whatever
+/// its `max-revalidator`. The next flush removes what the switch has learned from them.
+pub fn of_movements(state: &NetworkState, lanes: &Lanes, seen: Seen<'_>, found: Movements) -> Changes {
+    let has_link =
+        |host, network| lanes.picture(host).is_some_and(|it| it.trunk_links.contains_key(&network));
+    let mut changes = Changes::new();
+    for network in found.unplugged.into_iter().filter(|network| has_link(seen.host, *network)) {
+        changes.insert((network, Change::VmUnplugged(seen.host)), timing::RELEARNING);
+    }
+    // A new path does not flush the links of bridges without VMs.
+    for network in found.first_plugged.into_iter().filter(|network| has_link(seen.host, *network)) {
+        changes.insert((network, Change::VmArrived(seen.host)), timing::RELEARNING);
+    }
+    for moved in found.moves {
+        let owner = state.owner_id(moved.network);
+        let mut add = |network, change| changes.insert((network, change), Duration::ZERO);
+        let Some(ports) = moved.outdated_ports(state, lanes) else {
+            add(owner, Change::NewPath);
+            continue;
+        };
+        for (host, peer) in ports {
+            add(owner, Change::VmLeft { host, peer });
         }
-        if is_mesh && bridge.is_some_and(|bridge| has_other_vm(bridge, Some(earlier))) {
-            if has_link {
-                found.insert((id, Change::VmPlugged(host)), timing::RELEARNING);
-            }
-            for tunnel in (View { picture, network }).tunnels().filter(|tunnel| tunnel.is_down()) {
-                found.insert((network, Change::VmLeft(tunnel.peer)), Duration::ZERO);
-            }
+        if has_link(moved.to, moved.network) {
+            add(moved.network, Change::VmArrived(moved.to));
         }
     }
-    found
+    changes
 }
 
 /// The causes in one picture whose rows the switch has applied. They count only if they last until they are
@@ -195,9 +210,4 @@ pub fn conditions(state: &NetworkState, Seen { host, picture, now, .. }: Seen<'_
         }
     }
     found
-}
-
-/// Whether `bridge` has a VM that `other` lacks.
-fn has_other_vm(bridge: &ObservedBridge, other: Option<&ObservedBridge>) -> bool {
-    bridge.guests.keys().any(|name| other.is_none_or(|other| !other.guests.contains_key(name)))
 }

@@ -235,11 +235,71 @@ test!(vms_are_listed_and_found, |setup| {
               "mtu": null,
               "link": "unknown",
               "error": "",
-              "last_seen": null
+              "last_seen": null,
+              "is_waiting": false
             }
           ]
         }
         ! warning: no answer from p1/b: VMs on these hosts are missing, or shown as last seen
+    "#]]);
+});
+
+test!(a_waiting_port_is_marked_and_no_end_of_a_trace, |setup| {
+    let set = |port: &str, vm: u8, mac: u8, columns: &str| {
+        format!(
+            "-- set Interface {port} external_ids:vm-id={vm} external_ids:attached-mac=\"02:00:00:00:00:0{mac}\" {columns}"
+        )
+    };
+    let ports = [
+        ("web", set("web", 1, 1, "")),
+        ("old", set("old", 2, 2, "statistics:rx_packets=9")),
+        ("new", set("new", 2, 2, "link_state=down mtu=9000")),
+        ("backup", set("backup", 3, 2, "statistics:rx_packets=0")),
+    ];
+    plain_host(&mut setup, &ports.each_ref().map(|(port, settings)| (*port, settings.as_str()))).await;
+    let two_wait = |list: &v1::ListVmsResponse| {
+        list.interfaces.iter().map(|it| it.is_waiting).eq([false, true, false, true])
+    };
+    setup.cluster.until_answer("two ports wait", v1::ListVmsRequest::default(), two_wait).await;
+    let two_run = |list: &v1::ListNetworksResponse| list.networks[0].vm_count == Some(2);
+    setup.cluster.until_answer("two VMs count", v1::ListNetworksRequest::default(), two_run).await;
+    setup.check(expect![[r#"
+        $ vm find 02:00:00:00:00:02
+        VM  NETWORK  HOST  PORT              MAC                ADDRESSES  SENT  RECEIVED
+        2   blue     p1/a  new (waiting)     02:00:00:00:00:02  -          -     -
+        2   blue     p1/a  old               02:00:00:00:00:02  -          -     -
+        3   blue     p1/a  backup (waiting)  02:00:00:00:00:02  -          -     -
+        $ trace 1 02:00:00:00:00:02
+        network blue
+        VM OR HOST  HOST  PORT  MAC                LINK     MTU  VLAN
+        1           p1/a  web   02:00:00:00:00:01  unknown  -    -
+        2           p1/a  old   02:00:00:00:00:02  unknown  -    -
+        path: p1/a
+        SEVERITY  WHAT
+        note      port new on p1/a is waiting: its VM migrates, or is paused; leave the port to its hypervisor
+        note      port backup on p1/a is waiting: its VM migrates, or is paused; leave the port to its hypervisor
+        $ trace 2 1
+        network blue
+        VM OR HOST  HOST  PORT  MAC                LINK     MTU  VLAN
+        2           p1/a  old   02:00:00:00:00:02  unknown  -    -
+        1           p1/a  web   02:00:00:00:00:01  unknown  -    -
+        path: p1/a
+        SEVERITY  WHAT
+        note      port new on p1/a is waiting: its VM migrates, or is paused; leave the port to its hypervisor
+        $ trace 1 new
+        network blue
+        VM OR HOST  HOST  PORT  MAC                LINK     MTU   VLAN
+        1           p1/a  web   02:00:00:00:00:01  unknown  -     -
+        2           p1/a  new   02:00:00:00:00:02  down     9000  -
+        path: p1/a
+        SEVERITY  WHAT
+        note      port new on p1/a is waiting: its VM migrates, or is paused; leave the port to its hypervisor
+        $ network delete blue --dry-run
+        - network/blue
+            ! VMs lose this network: backup on p1/a, old on p1/a, web on p1/a
+        0 to create, 0 to change, 1 to remove (dry run)
+        ! warning: network/blue: to undo this, run `asterctl network restore blue`
+        exit 10
     "#]]);
 });
 

@@ -4,7 +4,7 @@ import { changeButton } from "./changes/dialog.js";
 import { h } from "./dom.js";
 import { href, route, withParams } from "./route.js";
 import { remedyView } from "./runbook.js";
-import { alarmsOf, read, readEvents, readStatus, readVms } from "./store.js";
+import { alarmsOf, read, readEvents, readStatus, readVms, runningVms } from "./store.js";
 import { vmTable } from "./tables.js";
 import { counted, duration, term } from "./text.js";
 import {
@@ -168,7 +168,7 @@ export function whatIf(part, first) {
 
 /** @param {{ network: string, killed: string[] }} forecast */
 const lostVms = ({ network, killed }) =>
-  readVms().data?.items.filter((vm) => vm.network === network && killed.includes(vm.host)) ?? [];
+  runningVms().filter((vm) => vm.network === network && killed.includes(vm.host));
 
 /** Lasting losses rank above interruptions. @param {object} forecast */
 function forecastHarm(forecast) {

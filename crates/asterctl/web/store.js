@@ -38,6 +38,8 @@ export function read(path, { intervalMs = 2000, load = () => getOrStale(path) } 
 export const readCaller = () => read("whoami", { intervalMs: 60_000, load: () => get("whoami") });
 export const readStatus = () => read("status", { load: loadStatus });
 export const readVms = () => read("vms", { intervalMs: 5000, load: () => get("vms") });
+/** Without the ports that only wait, so that a migrating VM counts once. */
+export const runningVms = () => readVms().data?.items.filter((vm) => !vm.is_waiting) ?? [];
 export const readVmEvents = () => read("vms/events", { intervalMs: 5000, load: () => get("vms/events") });
 /** @param {string} network */
 export function readFirewall(network) {

@@ -2,7 +2,7 @@
 
 import { h } from "./dom.js";
 import { href } from "./route.js";
-import { alarmsOf, readVms } from "./store.js";
+import { alarmsOf, readVms, runningVms } from "./store.js";
 import { compareNames, compareVms, counted, isMesh, matches, poolOf, term, vlanName, vmName } from "./text.js";
 import { badge, hostLink, listed, networkLink, poolLink, table, time, vmLink, vmLinks } from "./widgets.js";
 
@@ -80,7 +80,7 @@ function problemsFirst(items, state, harm = () => 0) {
 }
 
 /** The interfaces of VMs, by the name of their network, host or pool. @param {(vm: object) => string} owner */
-const vmsBy = (owner) => Map.groupBy(readVms().data?.items.toSorted(compareVms) ?? [], owner);
+const vmsBy = (owner) => Map.groupBy(runningVms().toSorted(compareVms), owner);
 
 /** @param {object[] | undefined} interfaces @param {boolean} isKnown whether no interface means no VM */
 function vmCell(interfaces, isKnown = true) {
@@ -172,7 +172,7 @@ export function vmTable(vms, query) {
     Host: (it) => [hostLink(it.host), it.last_seen && [" ", badge(["warning", ["last seen ", time(it.last_seen)]])]],
     MAC: (it) => it.mac,
     Addresses: (it) => listed(it.addresses, String, 3),
-    Port: (it) => it.port,
+    Port: (it) => (it.is_waiting ? `${it.port} (waiting)` : it.port),
   };
   return table("VMs", found.sort(compareVms), columns, (it) => `${it.host} ${it.port}`);
 }

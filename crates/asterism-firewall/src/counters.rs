@@ -11,8 +11,11 @@ use asterism_openflow::{Field, FlowStats};
 use crate::{
     Attempt, DropReason, End, MAX_REFUSALS, PIN_COOKIE, Policy, Traffic,
     table::{
-        LOCATION_COOKIE, MULTICAST_REFUSAL_COOKIE, REFUSAL_COOKIE, layout::*, limits::recent_macs_cookie,
+        LOCATION_COOKIE, MULTICAST_REFUSAL_COOKIE, REFUSAL_COOKIE,
+        layout::*,
+        limits::recent_macs_cookie,
         packet::FAMILIES,
+        waiting::{HAS_SENT_COOKIE, waiting_lease},
     },
 };
 
@@ -64,7 +67,7 @@ pub struct Refused {
     pub packets: u64,
 }
 
-/// Whether our flows made the switch write this one.
+/// Whether our flows made the switch write this one, or it is the lease that the switch removes.
 pub fn is_learned(flow: &FlowStats) -> bool {
     match flow.table {
         REFUSALS => {
@@ -76,6 +79,10 @@ pub fn is_learned(flow: &FlowStats) -> bool {
         }
         DROPS | HOLDS => dropped(flow).is_some() && flow.instructions.is_empty(),
         LOCATIONS => flow.cookie == LOCATION_COOKIE,
+        WAITING => {
+            (flow.cookie == HAS_SENT_COOKIE && flow.instructions.is_empty())
+                || waiting_lease().is_shown_by(flow)
+        }
         _ => false,
     }
 }

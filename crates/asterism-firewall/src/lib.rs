@@ -24,5 +24,6 @@ pub use meters::Meters;
 pub use mirror::Mirror;
 pub use policy::Policy;
 pub use table::{
-    LOCAL_PORT, MAX_PORTS, MAX_REFUSALS, PIN_COOKIE, Ports, REFUSAL_S, compile, pause_records, zone,
+    LEASE_RENEWAL, LOCAL_PORT, MAX_PORTS, MAX_REFUSALS, PIN_COOKIE, Ports, REFUSAL_S, compile, pause_records,
+    waiting_lease, zone,
 };

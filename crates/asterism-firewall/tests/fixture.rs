@@ -29,7 +29,7 @@ pub fn port(machine: u8) -> u8 {
 
 pub fn ports() -> Ports {
     let vms = (WEB..=ROUTER).map(|vm| (u16::from(vm), Admission::Member(mac(vm)))).collect();
-    Ports { uplink: UPLINK.into(), zone: zone(1), vms, vlans: [].into() }
+    Ports { uplink: UPLINK.into(), zone: zone(1), vms, vlans: [].into(), waiting: [].into() }
 }
 
 /// From `NAME ACTION FROM TO SERVICE...`.

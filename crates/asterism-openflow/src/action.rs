@@ -192,6 +192,9 @@ impl fmt::Display for Spec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Is(field, value) => write!(f, "{field}[]={value:#x}"),
+            Self::Equals { field, from } if from.bytes() < field.bytes() => {
+                write!(f, "{field}[0..{}]={from}[]", 8 * from.bytes() - 1)
+            }
             Self::Equals { field, from } => write!(f, "{field}[]={from}[]"),
             Self::Set(field, value) => write!(f, "load:{value:#x}->{field}[]"),
             Self::Load { field, from } => write!(f, "load:{from}[]->{field}[0..{}]", 8 * from.bytes() - 1),

@@ -24,6 +24,8 @@ pub struct Flow {
     table: u8,
     priority: u16,
     pub(crate) reports_removal: bool,
+    /// 0 for no end.
+    pub(crate) lifetime_s: u16,
     meter: Option<Meter>,
     matches: Arc<[Match]>,
     actions: Arc<[Action]>,
@@ -35,13 +37,27 @@ impl Flow {
         matches.retain(|bits| bits.mask != 0);
         matches.sort_unstable_by_key(|bits| bits.field);
         let (matches, actions) = (matches.into(), actions.into());
-        Self { cookie: 0, table, priority, reports_removal: false, meter: None, matches, actions }
-            .with_cookie()
+        Self {
+            cookie: 0,
+            table,
+            priority,
+            reports_removal: false,
+            lifetime_s: 0,
+            meter: None,
+            matches,
+            actions,
+        }
+        .with_cookie()
     }
 
     /// The switch sends [`crate::Reply::FlowRemoved`] when this flow is deleted.
     pub fn reporting_removal(self) -> Self {
         Self { reports_removal: true, ..self }.with_cookie()
+    }
+
+    /// The switch removes this flow so long after it was last added.
+    pub fn expiring(self, lifetime_s: u16) -> Self {
+        Self { lifetime_s, ..self }
     }
 
     /// The meter acts before the actions. The switch must have it before it gets the flow.
@@ -79,7 +95,7 @@ impl Flow {
         let mut instructions = Vec::with_capacity(found.instructions.len());
         self.encode_instructions(&mut instructions);
         (found.cookie, found.table, found.priority) == (self.cookie, self.table, self.priority)
-            && found.timeouts_s == (0, 0)
+            && found.timeouts_s == (0, self.lifetime_s)
             && found.instructions == instructions
     }
 
@@ -117,6 +133,9 @@ impl fmt::Display for Flow {
         write!(f, "cookie={:#x},table={},priority={},", self.cookie, self.table, self.priority)?;
         if self.reports_removal {
             f.write_str("send_flow_rem,")?;
+        }
+        if self.lifetime_s != 0 {
+            write!(f, "hard_timeout={},", self.lifetime_s)?;
         }
         self.matches.iter().try_for_each(|bits| write!(f, "{bits},"))?;
         let Some((first, others)) = self.actions.split_first() else { return f.write_str("actions=drop") };

@@ -58,7 +58,14 @@ impl Request<'_> {
     /// Appends the message. Its replies and errors carry `xid`.
     pub fn encode(&self, xid: u32, out: &mut Vec<u8>) {
         let mut plain = |kind, body: &[u8]| message(out, kind, xid, |out| out.extend(body));
-        let all = FlowMod { command: DELETE, cookie: None, table: ALL_TABLES, priority: 0, flags: 0 };
+        let all = FlowMod {
+            command: DELETE,
+            cookie: None,
+            table: ALL_TABLES,
+            priority: 0,
+            flags: 0,
+            lifetime_s: 0,
+        };
         match *self {
             Self::Hello => plain(kind::HELLO, &[0, VERSION_BITMAP, 0, 8, 0, 0, 0, 1 << VERSION]),
             Self::SetConfig => plain(kind::SET_CONFIG, &[0, 0, 0, 128]),
@@ -78,7 +85,8 @@ impl Request<'_> {
             }),
             Self::Add(flow) => {
                 let (cookie, table, priority) = (Some(flow.cookie()), flow.table(), flow.priority());
-                FlowMod { command: ADD, cookie, table, priority, flags: flow.reports_removal.into() }.encode(
+                let (flags, lifetime_s) = (flow.reports_removal.into(), flow.lifetime_s);
+                FlowMod { command: ADD, cookie, table, priority, flags, lifetime_s }.encode(
                     xid,
                     out,
                     |out| flow.encode(out),
@@ -86,7 +94,7 @@ impl Request<'_> {
             }
             Self::Delete { cookie } => FlowMod { cookie: Some(cookie), ..all }.encode(xid, out, match_all),
             Self::DeleteExactly(&FlowStats { cookie, table, priority, ref matches, .. }) => {
-                FlowMod { command: DELETE_STRICT, cookie: Some(cookie), table, priority, flags: 0 }.encode(
+                FlowMod { command: DELETE_STRICT, cookie: Some(cookie), table, priority, ..all }.encode(
                     xid,
                     out,
                     |out| matching(out, |out| out.extend(matches)),
@@ -118,6 +126,7 @@ struct FlowMod {
     table: u8,
     priority: u16,
     flags: u8,
+    lifetime_s: u16,
 }
 
 impl FlowMod {
@@ -126,7 +135,8 @@ impl FlowMod {
         bundled(out, kind::FLOW_MOD, xid, |out| {
             out.extend(self.cookie.unwrap_or(0).to_be_bytes());
             out.extend(cookie_mask.to_be_bytes());
-            out.extend([self.table, self.command, 0, 0, 0, 0]);
+            out.extend([self.table, self.command, 0, 0]);
+            out.extend(self.lifetime_s.to_be_bytes());
             out.extend(self.priority.to_be_bytes());
             // No buffer; any port and group.
             out.extend([0xff; 12]);

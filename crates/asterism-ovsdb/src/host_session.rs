@@ -38,6 +38,7 @@ use crate::{
     rpc::{CallError, RpcEnd},
     schema::SchemaError,
     secret::TunnelSecrets,
+    sent_frames::SentFrames,
     tls::TlsConfig,
     traffic::TrafficMeter,
 };
@@ -54,6 +55,7 @@ pub struct HostSession {
     activity: watch::Receiver<Option<Instant>>,
     dialer: watch::Sender<Dialer>,
     meter: TrafficMeter,
+    frames: SentFrames,
     callback: Callback,
     urgency: Arc<Notify>,
     call_deadline: Duration,
@@ -182,8 +184,8 @@ impl HostSession {
         let (dialer, newest_dialer) = watch::channel(dialer);
         let task =
             HostTask::new(host, newest_dialer, config.clone(), command_queue, state_sender, activity_sender);
-        let (meter, callback, urgency) =
-            (task.meter.clone(), task.callback.clone(), Arc::clone(&task.urgency));
+        let (meter, frames, callback, urgency) =
+            (task.meter.clone(), task.frames.clone(), task.callback.clone(), Arc::clone(&task.urgency));
         let task = tokio::spawn(task.run()).abort_handle();
         Ok(Self {
             host,
@@ -192,6 +194,7 @@ impl HostSession {
             activity,
             dialer,
             meter,
+            frames,
             callback,
             urgency,
             call_deadline: config.call_deadline,
@@ -231,6 +234,10 @@ impl HostSession {
 
     pub fn traffic(&self) -> &TrafficMeter {
         &self.meter
+    }
+
+    pub fn sent_frames(&self) -> &SentFrames {
+        &self.frames
     }
 
     /// When the host's server last sent anything, including answers to probes; `None` before the first time.

@@ -23,6 +23,7 @@ use crate::{
     pictures::Pictures,
     rpc::RpcSession,
     schema::{DATABASE, Schema},
+    sent_frames::SentFrames,
     serving::{Link, Serving},
     traffic::TrafficMeter,
 };
@@ -35,6 +36,7 @@ pub(crate) struct HostTask {
     commands: mpsc::Receiver<Command>,
     pictures: Pictures,
     pub meter: TrafficMeter,
+    pub frames: SentFrames,
     pub urgency: Arc<Notify>,
     activity: watch::Sender<Option<Instant>>,
 }
@@ -59,6 +61,7 @@ impl HostTask {
             commands,
             pictures: Pictures::new(state, shown_target),
             meter: TrafficMeter::default(),
+            frames: SentFrames::default(),
             urgency: Arc::default(),
             activity,
         }
@@ -90,7 +93,8 @@ impl HostTask {
                     if failures > 1 {
                         self.config.admission.announce_return();
                     }
-                    let serving = Serving::new(&self.config, link, &mut self.pictures, self.meter.clone());
+                    let (meter, frames) = (self.meter.clone(), self.frames.clone());
+                    let serving = Serving::new(&self.config, link, &mut self.pictures, meter, frames);
                     let error = serving.run(&mut self.commands).await.ok_or(Dropped)?;
                     warn!(error = chain(&error), "session ended");
                     error

@@ -43,6 +43,7 @@ pub mod rpc;
 mod rpc_task;
 pub mod schema;
 pub mod secret;
+pub mod sent_frames;
 mod serving;
 pub mod tls;
 pub mod traffic;

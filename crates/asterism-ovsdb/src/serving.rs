@@ -20,6 +20,7 @@ use crate::{
     observe::{observe, stored_fence},
     pictures::Pictures,
     rpc::{PendingReply, Reply, RpcSession},
+    sent_frames::{Reading, SentFrames},
     traffic::{Measurement, TrafficMeter},
     transaction::{Transaction, Verdict},
 };
@@ -38,6 +39,7 @@ pub(crate) struct Serving<'a> {
     link: Link,
     pictures: &'a mut Pictures,
     traffic: Measurement,
+    frames: Reading,
     work: Work,
     /// Whether the rows have changed since the current picture.
     stale: bool,
@@ -67,9 +69,19 @@ impl<'a> Serving<'a> {
         link: Link,
         pictures: &'a mut Pictures,
         meter: TrafficMeter,
+        frames: SentFrames,
     ) -> Self {
-        let traffic = Measurement::new(meter);
-        Self { config, link, pictures, traffic, work: Work::Idle, stale: true, next_picture: Instant::now() }
+        let (traffic, frames) = (Measurement::new(meter), Reading::new(frames));
+        Self {
+            config,
+            link,
+            pictures,
+            traffic,
+            frames,
+            work: Work::Idle,
+            stale: true,
+            next_picture: Instant::now(),
+        }
     }
 
     /// Serves until the session ends, and returns the reason; `None` if the handle was dropped.
@@ -108,6 +120,10 @@ impl<'a> Serving<'a> {
                 }
                 () = self.traffic.due() => {
                     self.traffic.start(&self.link.session);
+                    Ok(())
+                }
+                () = self.frames.due() => {
+                    self.frames.request(&self.link.session, self.link.monitor.replica());
                     Ok(())
                 }
                 () = sleep_until(self.next_picture), if show => self.show_in_turn().await,

@@ -166,7 +166,7 @@ impl Measurement {
 
 /// The internal interfaces of the kernel's datapath, such as those of Proxmox's firewall. Their `tx` is what
 /// the host sends into the switch.
-fn counted_by_host(replica: &Replica) -> BTreeSet<RowUuid> {
+pub(crate) fn counted_by_host(replica: &Replica) -> BTreeSet<RowUuid> {
     let bridges = replica.rows(Table::Bridge).filter(|(_, bridge)| bridge.text("datapath_type") != "netdev");
     let ports = bridges.flat_map(|(_, bridge)| replica.referred(bridge, "ports", Table::Port));
     let interfaces = ports.flat_map(|(_, port)| replica.referred(port, "interfaces", Table::Interface));
@@ -175,15 +175,16 @@ fn counted_by_host(replica: &Replica) -> BTreeSet<RowUuid> {
 
 /// Reads a `<row-update>` (RFC 7047 §4.1.6). Counters that are new or were reset give no rate.
 fn traffic(row: &Value, elapsed: Duration) -> Option<Traffic> {
-    let counter = |age: &str, key: &str| {
-        row[age]["statistics"][1].as_array()?.iter().find(|pair| pair[0] == key)?[1].as_u64()
-    };
     let per_second = |key| {
-        let count = counter("new", key)?.checked_sub(counter("old", key)?)?;
+        let count = counter(&row["new"], key)?.checked_sub(counter(&row["old"], key)?)?;
         u64::try_from((u128::from(count) * 1000).div_ceil(elapsed.as_millis())).ok()
     };
     let rate = |packets, bytes| Some(Rate { packets: per_second(packets)?, bytes: per_second(bytes)? });
     Some(Traffic { sent: rate("tx_packets", "tx_bytes")?, received: rate("rx_packets", "rx_bytes")? })
+}
+
+pub(crate) fn counter(interface: &Value, key: &str) -> Option<u64> {
+    interface["statistics"][1].as_array()?.iter().find(|pair| pair[0] == key)?[1].as_u64()
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 // The selectors by which a firewall can name the VMs of its network.
 
-import { readFirewall, readStatus, readVms } from "../store.js";
+import { readFirewall, readStatus, runningVms } from "../store.js";
 import { compareNames, repeated, vmName } from "../text.js";
 
 /**
@@ -18,7 +18,7 @@ function readMembers(network) {
   const recorded = networks.some((it) => it.name === network && it.firewall) && readFirewall(network).data?.members;
   if (recorded?.length > 0) return recorded;
   /** @type {{ network: string, mac: string }[]} */
-  const running = readVms().data?.items ?? [];
+  const running = runningVms();
   return running.filter((it) => it.network === network && it.mac).map((it) => ({ ...it, vm: vmName(it), tags: [] }));
 }
 

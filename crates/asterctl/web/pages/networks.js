@@ -6,7 +6,7 @@ import { h } from "../dom.js";
 import { attachCard, nextStep } from "../guide.js";
 import { alarmsAbout, explanation, readForecast, recentEvents, vmCard } from "../panels.js";
 import { href, route } from "../route.js";
-import { read, readVms } from "../store.js";
+import { read, runningVms } from "../store.js";
 import { networkState, networkTable } from "../tables.js";
 import { compareNames, isMesh } from "../text.js";
 import { picture } from "../topology/picture.js";
@@ -37,7 +37,7 @@ export function networksPage({ networks, hosts, pools }) {
 
 export function networkPage(status, name) {
   const network = status.networks.find((it) => it.name === name);
-  const vms = readVms().data?.items.filter((vm) => vm.network === name) ?? [];
+  const vms = runningVms().filter((vm) => vm.network === name);
   const button = (label, change) => network && changeButton(label, change, { network: name });
   return [
     heading(

@@ -4,7 +4,7 @@ import { field, input } from "../changes/form.js";
 import { pickOne } from "../changes/pickers.js";
 import { h } from "../dom.js";
 import { setParams } from "../route.js";
-import { readStatus, readVms } from "../store.js";
+import { readStatus, runningVms } from "../store.js";
 import { compareNames, compareVms, portName, repeated, vmName } from "../text.js";
 import { note } from "../widgets.js";
 
@@ -43,7 +43,7 @@ export function traceForm(shown) {
 /** Gives each interface an id. Its MAC address follows a migration, but may be missing or not unique. */
 function traceableVms() {
   /** @type {Interface[]} */
-  const vms = readVms().data?.items.toSorted(compareVms) ?? [];
+  const vms = runningVms().toSorted(compareVms);
   const shared = repeated(vms.map((it) => it.mac));
   return vms.map((it) => ({ ...it, id: it.mac && !shared.has(it.mac) ? it.mac : portName(it) }));
 }

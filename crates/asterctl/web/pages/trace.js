@@ -6,7 +6,7 @@ import { selectableVms } from "../changes/selectors.js";
 import { h } from "../dom.js";
 import { href, route } from "../route.js";
 import { remedyView } from "../runbook.js";
-import { read, readVms } from "../store.js";
+import { read, runningVms } from "../store.js";
 import { portName } from "../text.js";
 import { picture } from "../topology/picture.js";
 import { card, facts, heading, hostLink, loaded, networkLink, prose } from "../widgets.js";
@@ -94,7 +94,7 @@ function problemBanner(problem) {
 function pathPicture(trace) {
   const isEnd = (/** @type {End} */ vm) => [trace.from, trace.to].some((end) => portName(end) === portName(vm));
   /** @type {End[]} */
-  const vms = readVms().data?.items.filter((/** @type {End} */ vm) => vm.network === trace.network) ?? [];
+  const vms = runningVms().filter((/** @type {End} */ vm) => vm.network === trace.network);
   // A host with many VMs names only its first.
   vms.sort((a, b) => Number(isEnd(b)) - Number(isEnd(a)));
   const show = (/** @type {object} */ topology) => picture(topology, vms, null, trace);

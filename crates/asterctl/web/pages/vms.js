@@ -36,7 +36,7 @@ export function vmPage(_status, host) {
     const interfaces = items.filter((it) => (id ? isIt(it) : it.host === host && it.port === port));
     if (interfaces.length === 0)
       return [heading("VM not found"), note("It is not running, or its host does not answer.")];
-    const [vm] = interfaces;
+    const vm = interfaces.find((it) => !it.is_waiting) ?? interfaces[0];
     const inTopology = (it) =>
       h("a", { href: href("networks", it.network, { select: `host:${it.host}` }) }, it.network);
     return [

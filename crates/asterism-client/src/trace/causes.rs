@@ -63,6 +63,18 @@ pub fn find(
     problems
 }
 
+/// The note about a waiting port.
+pub fn waiting(VmInterface { network, host, port, .. }: &VmInterface) -> Problem {
+    let text = format!("port {port} on {host} is waiting: its VM migrates, or is paused");
+    let problem = broken(Kind::Moving, Some(host), text, "leave the port to its hypervisor");
+    Problem {
+        severity: Severity::Note.into(),
+        network: Some(network.clone()),
+        ports: vec![port.clone()],
+        ..problem
+    }
+}
+
 /// A problem of `verify`, if it affects these ends.
 fn on_path(problem: &Problem, path: &Path<'_>, ends: Ends<'_>) -> Option<Problem> {
     let mut here = ends.into_iter().filter(|end| problem.host.as_ref() == Some(&end.host));
@@ -121,7 +133,7 @@ fn port_fault(end: &VmInterface) -> Option<Problem> {
         let remedy = "start the VM, or remove the port if the VM runs elsewhere";
         return Some(broken(Kind::InterfaceError, Some(host), text, remedy));
     }
-    (end.is_link_up == Some(false)).then(|| {
+    (end.is_link_up == Some(false) && !end.is_waiting).then(|| {
         let text = format!("the link of port {port} on {host} is down");
         broken(Kind::FramesLost, Some(host), text, "set the interface up, in the VM and on the host")
     })

@@ -54,10 +54,14 @@ pub async fn trace(
             for pair in pairs {
                 let request = connection.request(&topology.network, [(&from, &pair.0), (&to, &pair.1)]);
                 let verdict = if topology.has_firewall { Some(client.call(request).await?) } else { None };
+                let waiting = [(&from, &pair.0), (&to, &pair.1)].map(|(end, used)| end.waiting_beside(used));
+                let notes =
+                    Vec::from_iter(waiting.into_iter().flatten().map(|it| causes::waiting(it).into()));
                 let mut trace = trace_pair(topology, &found, pair, to_gateway);
                 if let Some(verdict) = verdict {
                     firewall::add_verdict(&mut trace, verdict.into());
                 }
+                trace.problems.extend(notes);
                 traces.push(trace);
             }
         }
@@ -77,7 +81,7 @@ pub async fn trace(
 
 /// The source or destination of a trace.
 enum End {
-    /// The interfaces of one VM; never empty.
+    /// The interfaces of one VM, and the ports that wait beside them; never empty.
     Vm(Vec<v1::VmInterface>),
     Host(String),
     /// The VLAN of the other end's network.
@@ -95,7 +99,7 @@ async fn find(client: &mut Client, what: &str) -> Result<End, TraceError> {
         let id = [&it.vm, &it.mac].into_iter().find(|id| !id.is_empty());
         id.cloned().unwrap_or_else(|| format!("{}/{}", it.host, it.port))
     };
-    let vms: BTreeSet<String> = answer.interfaces.iter().map(id).collect();
+    let vms: BTreeSet<String> = used(&answer.interfaces).map(id).collect();
     if vms.len() > 1 {
         let vms: Vec<String> = vms.into_iter().collect();
         return Err(TraceError::Ambiguous { what: what.into(), vms: one_line(&vms.join(", ")) });
@@ -125,6 +129,21 @@ async fn find(client: &mut Client, what: &str) -> Result<End, TraceError> {
         hosts => format!("no answer from {}, whose VMs are not known", hosts.join(", ")),
     };
     Err(Failure::local(Class::NotFound, format!("no VM `{what}` is on a private network: {unseen}")).into())
+}
+
+/// A waiting port counts only if the search has not found the one in use.
+fn used(found: &[v1::VmInterface]) -> impl Iterator<Item = &v1::VmInterface> {
+    let is_replaced = |port| found.iter().any(|other| !other.is_waiting && has_same_address(port, other));
+    found.iter().filter(move |port| !port.is_waiting || !is_replaced(port))
+}
+
+/// A new port of Proxmox VE has only its ids at first.
+fn has_same_address(one: &v1::VmInterface, other: &v1::VmInterface) -> bool {
+    one.network == other.network
+        && match one.mac.is_empty() || other.mac.is_empty() {
+            true => (&one.vm, &one.interface) == (&other.vm, &other.interface),
+            false => one.mac == other.mac,
+        }
 }
 
 /// The log index, and the topologies of the networks that may connect both ends.
@@ -208,7 +227,7 @@ impl End {
     fn on(&self, topology: &v1::Topology) -> Vec<v1::VmInterface> {
         match self {
             Self::Vm(interfaces) => {
-                let here = interfaces.iter().filter(|interface| interface.network == topology.network);
+                let here = used(interfaces).filter(|interface| interface.network == topology.network);
                 here.cloned().collect()
             }
             Self::Gateway => Vec::new(),
@@ -220,6 +239,16 @@ impl End {
                     .into_iter()
                     .collect()
             }
+        }
+    }
+
+    /// The waiting ports with the address of this interface, which may be one of them.
+    fn waiting_beside(&self, interface: &v1::VmInterface) -> Vec<&v1::VmInterface> {
+        match self {
+            Self::Vm(all) => {
+                all.iter().filter(|it| it.is_waiting && has_same_address(it, interface)).collect()
+            }
+            Self::Host(_) | Self::Gateway => Vec::new(),
         }
     }
 

@@ -20,7 +20,8 @@ impl Row for VmView {
             self.traffic.as_ref().map(|it| [it.sent.text(), it.received.text()]).unwrap_or_default();
         let last_seen = self.last_seen.as_ref().map(|at| format!(" (last seen {})", time_short(at)));
         let host = self.host.clone() + &last_seen.unwrap_or_default();
-        let port = self.port.clone() + if self.error.is_empty() { "" } else { " (no device)" };
+        let waiting = if self.is_waiting { " (waiting)" } else { "" };
+        let port = self.port.clone() + if self.error.is_empty() { waiting } else { " (no device)" };
         [vm, &self.network, &host, &port, &self.mac, &self.addresses.join(","), &sent, &received]
             .map(String::clone)
             .to_vec()

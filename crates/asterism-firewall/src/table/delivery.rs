@@ -77,7 +77,10 @@ impl Table<'_> {
                     Call(TARGET_PREFIX),
                     Call(JUDGE),
                 ]);
-                actions.extend(alike.iter().copied().flat_map(output));
+                // Only routers get unicast from here.
+                actions.extend(
+                    alike.iter().flat_map(|vm| if vm.station.is_router { unicast(vm) } else { output(vm) }),
+                );
             }
             let first_port = SCRATCH.is(some[0].port.into());
             self.add(RECEIVERS, GENERAL, &[first_port], &actions);
@@ -90,14 +93,14 @@ impl Table<'_> {
     fn owners(&mut self, ports: &Ports, vms: &[Vm]) {
         let mut owners = BTreeMap::<_, Vec<Action>>::new();
         for vm in vms {
-            vm.macs().for_each(|mac| owners.entry(mac).or_default().extend(output(vm)));
+            vm.macs().for_each(|mac| owners.entry(mac).or_default().extend(unicast(vm)));
         }
         for (mac, outputs) in owners {
             self.add(OWNERS, GENERAL, &[address(Field::EthDst, mac)], &outputs);
         }
         for &mac in BTreeSet::from_iter(vms.iter().flat_map(|vm| &vm.further)) {
             // The VM of that address may just have migrated here.
-            let outputs = Vec::from_iter(vms.iter().filter(|vm| vm.mac == mac).flat_map(output));
+            let outputs = Vec::from_iter(vms.iter().filter(|vm| vm.mac == mac).flat_map(unicast));
             self.add(
                 OWNERS,
                 SPECIFIC,
@@ -126,6 +129,15 @@ impl Table<'_> {
     }
 }
 
-fn output(vm: &Vm) -> [Action; 2] {
-    [Set(SCRATCH.is(vm.port.into())), Call(OUTPUT)]
+fn output(vm: &Vm) -> Vec<Action> {
+    vec![Set(SCRATCH.is(vm.port.into())), Call(OUTPUT)]
+}
+
+/// The same for a frame that may be a unicast.
+fn unicast(vm: &Vm) -> Vec<Action> {
+    if vm.is_waiting {
+        vec![Set(SCRATCH.is(vm.port.into())), Call(WAITING), Call(OUTPUT)]
+    } else {
+        output(vm)
+    }
 }

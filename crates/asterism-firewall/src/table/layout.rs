@@ -61,6 +61,8 @@ pub const COUNT: u8 = 40;
 pub const HITS: u8 = 41;
 pub const CONNECTIONS: u8 = 43;
 
+/// Clears [`SCRATCH`] for a unicast, unless the switch has learned that this port sends.
+pub const WAITING: u8 = 44;
 /// Gives routers the frames to an address whose place is unknown.
 pub const TO_UNKNOWN: u8 = 45;
 /// Asks [`JUDGE`] for each of several receivers.

@@ -11,6 +11,7 @@ mod rules;
 mod senders;
 mod verdicts;
 mod vlans;
+pub(crate) mod waiting;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +22,10 @@ use asterism_model::{
 use asterism_openflow::{Action, Flow, Match};
 
 use self::layout::*;
-pub use self::records::pause_records;
+pub use self::{
+    records::pause_records,
+    waiting::{LEASE_RENEWAL, waiting_lease},
+};
 use crate::{Policy, policy::Station};
 
 /// Further ports of a bridge are cut off. A broadcast takes up to four lookups for each port, and a switch
@@ -50,6 +54,8 @@ pub struct Ports {
     pub vms: BTreeMap<u16, Admission>,
     /// Only for ports with such settings.
     pub vlans: BTreeMap<u16, PortVlans>,
+    /// The ports whose VMs still run elsewhere. See [`waiting_lease`].
+    pub waiting: BTreeSet<u16>,
 }
 
 /// The zone of a network in the hosts' connection tables. Other software counts up from 0.
@@ -92,6 +98,7 @@ struct Vm {
     /// The other addresses at which it receives. Other ports may have them too.
     further: BTreeSet<Mac>,
     station: Station,
+    is_waiting: bool,
 }
 
 impl Vm {
@@ -132,6 +139,7 @@ impl Table<'_> {
                 mac,
                 further: self.policy.further_macs(mac),
                 station: self.policy.station(Some(mac)),
+                is_waiting: ports.waiting.contains(&port),
             })
         });
         admitted.take(MAX_PORTS).collect()

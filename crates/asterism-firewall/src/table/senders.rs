@@ -13,6 +13,7 @@ use super::{
     layout::*,
     packet::*,
     records::{drop_as, forged},
+    waiting::end_wait,
 };
 use crate::DropReason;
 
@@ -32,12 +33,13 @@ impl Table<'_> {
         for vm in vms {
             cut_off.remove(&vm.port);
             let port = from_port(vm.port);
+            let arrive = Vec::from_iter(vm.is_waiting.then(end_wait));
             if vm.station.is_router {
-                self.route(PORTS, GENERAL, &[port], &[LEARN, CLASSIFY]);
+                self.add(PORTS, GENERAL, &[port], &[&arrive[..], &[Call(LEARN), Call(CLASSIFY)]].concat());
                 continue;
             }
             // A guest stays one, also with a further address that is a router's.
-            let enter = [Call(SENDER), Set(FROM_GUEST), Call(LEARN), Call(GUARD)];
+            let enter = [&arrive[..], &[Call(SENDER), Set(FROM_GUEST), Call(LEARN), Call(GUARD)]].concat();
             for mac in vm.macs() {
                 self.add(PORTS, SPECIFIC, &[port, address(Field::EthSrc, mac)], &enter);
                 // CARP and load balancers announce a further address from that of the interface.
@@ -88,6 +90,8 @@ impl Table<'_> {
                 GENERAL,
                 &[Spec::Equals { field: Field::EthDst, from: Field::EthSrc }, name_port],
             ),
+            // A leader may see the port before its counter shows this frame.
+            end_wait(),
             Call(GUARD),
         ];
         self.route(FIRST_USE, SPECIFIC, &[SCRATCH.is(SAME)], &[GUARD]);

@@ -5,6 +5,7 @@ mod audit;
 mod evaluator;
 mod present;
 mod transparency;
+mod waiting;
 
 use std::{cell::RefCell, fmt::Debug};
 

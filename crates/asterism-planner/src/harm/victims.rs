@@ -15,7 +15,7 @@ use crate::{
     evidence::Member,
     unseen::has_never_answered,
     verify::{Problem, View},
-    vms::{VmPort, last_ports, ports},
+    vms::{VmPort, last_ports, running_ports},
 };
 
 #[derive(Default)]
@@ -183,7 +183,8 @@ fn inventory<'a>(state: &'a NetworkState, view: View<'a>) -> Inventory<'a> {
     let outages = state.history().outages.iter().filter(|outage| !outage.vms.is_empty());
     let outages = BTreeMap::from_iter(outages.filter_map(|it| Some((it.fault.host()?, &**it))));
     let address = |vm: &VmPort<'a>| (!vm.guest.mac.is_empty()).then_some((vm.network, &vm.guest.mac));
-    let running = BTreeSet::from_iter(view.lanes.iter().flat_map(ports).filter_map(|vm| address(&vm)));
+    let running =
+        BTreeSet::from_iter(view.lanes.iter().flat_map(running_ports).filter_map(|vm| address(&vm)));
     let mut all = Inventory::new();
     for lane in view.lanes {
         let outage = outages.get(&lane.host).copied();
@@ -194,7 +195,9 @@ fn inventory<'a>(state: &'a NetworkState, view: View<'a>) -> Inventory<'a> {
         if lane.picture.is_some() || outage.is_some() || is_empty {
             all.insert(
                 lane.host,
-                last_ports(lane, outage).filter(|vm| vm.has_device() && !has_left(vm)).collect(),
+                last_ports(lane, outage)
+                    .filter(|vm| vm.has_device() && !vm.is_waiting && !has_left(vm))
+                    .collect(),
             );
         }
     }

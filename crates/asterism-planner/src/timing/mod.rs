@@ -220,7 +220,8 @@ pub const OUTAGE_SHORTEST: Duration = secs(2);
 pub const OUTAGE_STABLE: Duration = secs(3);
 /// How long a migrating VM may have no port.
 pub const MIGRATION_GAP: Duration = secs(10);
-/// How long a migrating VM may have two ports. With QEMU, both exist while the memory is copied.
+/// How long a VM may have two ports that have both sent, or whose counters are unknown. Proxmox VE keeps the
+/// old port until it has trimmed the guest's disks.
 pub const MIGRATION_OVERLAP: Duration = secs(300);
 /// How long a firewall remembers a VM that is nowhere. It covers a reboot.
 pub const MEMBER_ABSENCE: Duration = secs(60);

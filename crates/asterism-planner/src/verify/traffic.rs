@@ -196,7 +196,7 @@ impl Inspector<'_> {
         if !bridge.ports.values().any(|port| port.is_protected == Some(true)) {
             return;
         }
-        let protected = bridge.guests.iter().filter(|(_, guest)| guest.is_protected);
+        let protected = self.running_guests(place.host, bridge).filter(|(_, guest)| guest.is_protected);
         let ports: Vec<&str> = protected.map(|(port, _)| port.as_str()).collect();
         if !ports.is_empty() {
             let text =
@@ -206,6 +206,19 @@ impl Inspector<'_> {
         }
     }
 
+    /// A waiting port loses no frames.
+    fn running_guests<'b>(
+        &self,
+        host: Option<HostId>,
+        bridge: &'b ObservedBridge,
+    ) -> impl Iterator<Item = (&'b String, &'b asterism_model::ObservedGuest)> {
+        let lane = host.and_then(|host| self.lane(host));
+        bridge
+            .guests
+            .iter()
+            .filter(move |(port, _)| lane.is_none_or(|it| !it.waiting_ports.contains_key(*port)))
+    }
+
     /// A VM with a larger MTU than the network's sends packets that tunnels drop silently.
     fn inspect_mtus(&mut self, host: HostId, label: &str, network: &PrivateNetwork, bridge: &ObservedBridge) {
         // Between VMs of one host any size passes.
@@ -213,7 +226,9 @@ impl Inspector<'_> {
         if bridge.ports.is_empty() && (network.trunk.is_none() || is_alone()) {
             return;
         }
-        let known = bridge.guests.iter().filter_map(|(name, guest)| Some((guest.mtu?, name.as_str())));
+        let known = self
+            .running_guests(Some(host), bridge)
+            .filter_map(|(name, guest)| Some((guest.mtu?, name.as_str())));
         let mut large: Vec<(u16, &str)> = known.filter(|(mtu, _)| *mtu > network.mtu).collect();
         large.sort_unstable();
         for alike in large.chunk_by(|one, other| one.0 == other.0) {

@@ -25,7 +25,7 @@ pub enum VmChange {
     DuplicateMacResolved,
 }
 
-/// A MAC address that several ports of one network have, and no migration explains.
+/// A MAC address that several ports of one network use, or may use, and no migration explains.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DuplicateMac {
     pub network: NetworkId,
@@ -46,7 +46,9 @@ impl DuplicateMac {
             kind: Kind::DuplicateMac,
             pool: None,
             text: format!("{} has the same MAC address {} as {}", place(own), self.mac, place(other)),
-            remedy: "give one VM another MAC address, or remove the port that a migration left behind".into(),
+            remedy:
+                "give one VM another MAC address, or stop the copy that should not run; let a migration end"
+                    .into(),
             ports: vec![own.1.clone()],
             pools: Vec::new(),
             shared_with: [].into(),

@@ -126,6 +126,8 @@ struct Sighting {
     runs: bool,
     /// On a host that answers.
     has_port: bool,
+    /// Its port waits, like that of a paused copy.
+    is_waiting: bool,
 }
 
 impl Census {
@@ -154,7 +156,12 @@ impl Census {
                 for (&mac, &runs) in &vm.macs {
                     let (name, tags) = (vm.label.clone(), tags_of(vm));
                     let member = Member { vm: uuid.to_string(), name, tags, pool: Some(pool), host: None };
-                    self.seen.entry(mac).or_default().push(Sighting { member, runs, has_port: false });
+                    self.seen.entry(mac).or_default().push(Sighting {
+                        member,
+                        runs,
+                        has_port: false,
+                        is_waiting: false,
+                    });
                 }
             }
         }
@@ -186,6 +193,7 @@ impl Census {
         let mut seen = self.seen.get_mut(&mac).into_iter().flatten();
         if let Some(listed) = seen.find(|it| it.member.is(vm) && it.member.pool == Some(host.pool)) {
             listed.runs = true;
+            listed.is_waiting = port.is_waiting && (listed.is_waiting || !listed.has_port);
             listed.has_port = true;
             return;
         }
@@ -197,7 +205,12 @@ impl Census {
             _ if self.silent_pools.contains(&host.pool) || vm.len() > MAX_LABEL => return,
             _ => Member { vm: vm.to_owned(), host: Some(host.id), ..Member::default() },
         };
-        self.seen.entry(mac).or_default().push(Sighting { member, runs: true, has_port: true });
+        self.seen.entry(mac).or_default().push(Sighting {
+            member,
+            runs: true,
+            has_port: true,
+            is_waiting: port.is_waiting,
+        });
     }
 
     /// The VM with a port that waits for the address, if the recorded holder can't be on a host that works.
@@ -234,11 +247,11 @@ impl Census {
         is_long_missing: impl FnOnce() -> bool,
     ) -> Option<&'a Member> {
         let seen = || self.seen.get(&mac).into_iter().flatten();
-        let first = seen().min_by_key(|it| (!it.runs, !it.has_port));
+        let first = seen().min_by_key(|it| (!it.runs, !it.has_port, it.is_waiting));
         let Some(recorded) = recorded else { return first.map(|it| &it.member) };
         let rival = first.filter(|it| it.runs && !self.may_be_lost(it)).map(|it| &it.member);
-        // Of the two places of a migrating VM, the first counts: the sightings have a fixed order.
-        let own = seen().filter(|it| it.member.vm == recorded.vm).min_by_key(|it| !it.runs);
+        // If neither place of a migrating VM waits, the first counts: the sightings have a fixed order.
+        let own = seen().filter(|it| it.member.vm == recorded.vm).min_by_key(|it| (!it.runs, it.is_waiting));
         let all_answer = self.silent_pools.is_empty() && !self.has_silent_static_host;
         match own {
             Some(own) if own.runs => Some(&own.member),

@@ -4,7 +4,9 @@
 
 mod conflicts;
 mod event;
+mod interface;
 mod members;
+mod place;
 mod stranded;
 mod tracker;
 
@@ -24,6 +26,7 @@ use crate::LaneStatus;
 pub use conflicts::{admit_firewalls, firewall_conflicts};
 pub use event::{DuplicateMac, VmChange, VmEvent};
 pub use members::MemberTracker;
+pub use place::Waiting;
 pub use stranded::{Removal, Stranded, stranded};
 pub use tracker::VmTracker;
 
@@ -47,6 +50,8 @@ pub struct VmPort<'a> {
     pub host: HostId,
     pub port: &'a str,
     pub guest: &'a ObservedGuest,
+    /// Whether it is one of [`LaneStatus::waiting_ports`].
+    pub is_waiting: bool,
 }
 
 impl<'a> VmPort<'a> {
@@ -61,18 +66,29 @@ impl<'a> VmPort<'a> {
     }
 }
 
-/// The ports of the VMs that run on a host; none if it does not answer.
+/// The ports of the VMs that are on a host, or on their way to or from it; none if it does not answer.
 pub fn ports(lane: &LaneStatus) -> impl Iterator<Item = VmPort<'_>> {
     last_ports(lane, None).filter(|port| lane.evidence.answers() && port.has_device())
+}
+
+/// The same without those that wait.
+pub fn running_ports(lane: &LaneStatus) -> impl Iterator<Item = VmPort<'_>> {
+    ports(lane).filter(|port| !port.is_waiting)
 }
 
 /// All VM ports in a host's last picture. Without one, those that an earlier leader recorded with its outage.
 pub fn last_ports<'a>(lane: &'a LaneStatus, outage: Option<&'a Outage>) -> impl Iterator<Item = VmPort<'a>> {
     let bridges = lane.picture.iter().flat_map(|picture| picture.bridges.values());
     let recorded = outage.filter(|_| lane.picture.is_none()).into_iter().flat_map(|outage| &outage.vms);
-    let recorded =
-        recorded.map(|vm| VmPort { network: vm.network, host: lane.host, port: &vm.port, guest: &vm.guest });
-    bridges.flat_map(|bridge| bridge_ports(lane.host, bridge)).chain(recorded)
+    let recorded = recorded.map(|vm| VmPort {
+        network: vm.network,
+        host: lane.host,
+        port: &vm.port,
+        guest: &vm.guest,
+        is_waiting: false,
+    });
+    let shown = bridges.flat_map(|bridge| bridge_ports(lane.host, bridge));
+    shown.map(|it| VmPort { is_waiting: lane.waiting_ports.contains_key(it.port), ..it }).chain(recorded)
 }
 
 /// XCP-ng plugs two devices for one interface: `vif1.0`, and the emulated `tap1.0` until the VM has loaded
@@ -88,7 +104,7 @@ fn bridge_ports(host: HostId, bridge: &ObservedBridge) -> impl Iterator<Item = V
         };
         let is_unused = sibling("vif", "tap").is_some_and(|tap| uses_tap(guest, tap))
             || sibling("tap", "vif").is_some_and(|vif| !uses_tap(vif, guest));
-        (!is_unused).then_some(VmPort { network: bridge.network?, host, port, guest })
+        (!is_unused).then_some(VmPort { network: bridge.network?, host, port, guest, is_waiting: false })
     })
 }
 
@@ -167,7 +183,13 @@ mod tests {
         let vm = ObservedVm { label: "web".into(), addresses, ..ObservedVm::default() };
         let directory = Directory { vms: [(uuid.parse().unwrap(), vec![&vm])].into() };
         let guest = ObservedGuest { mac: mac.into(), vm: uuid.into(), ..ObservedGuest::default() };
-        let port = VmPort { network: NetworkId(1), host: HostId(1), port: "vif1.0", guest: &guest };
+        let port = VmPort {
+            network: NetworkId(1),
+            host: HostId(1),
+            port: "vif1.0",
+            guest: &guest,
+            is_waiting: false,
+        };
         for text in ["vif1.0", "0A-00-00-00-00-01", mac, &uuid.to_uppercase(), "web", "FD00:0::1"] {
             assert!(directory.search(text)(&port), "{text}");
         }
@@ -186,6 +208,7 @@ mod tests {
             host: HostId(1),
             port,
             guest,
+            is_waiting: false,
         });
         for (text, expected) in [
             ("100", Some(0)),

@@ -1,17 +1,20 @@
-//! Derives events of VMs from successive pictures of hosts.
-//!
-//! In a migration, the new port may appear before or after the old one is removed. A second port and a
-//! missing port are therefore reported only after a delay, and as one move if the other half follows.
+//! Follows the interfaces of VMs through successive pictures of hosts, and derives their events.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use asterism_model::{HostId, NetworkId, NetworkState, ObservedHost, PoolId, observed::is_local_id};
+use asterism_model::{
+    HostId, NetworkId, NetworkState, ObservedGuest, ObservedHost, PoolId, observed::is_local_id,
+};
 
-use super::{DuplicateMac, VmChange, VmEvent, VmPort, bridge_ports};
-use crate::{LaneStatus, Tick, timing};
+use super::{
+    DuplicateMac, VmChange, VmEvent, VmPort, bridge_ports,
+    interface::Interface,
+    place::{Place, Presence},
+};
+use crate::{LaneStatus, Tick};
 
 /// Follows the VMs during one leadership. The first picture of a host causes no events.
 #[derive(Debug, Default)]
@@ -20,6 +23,8 @@ pub struct VmTracker {
     pictures: BTreeMap<HostId, Option<Arc<ObservedHost>>>,
     pools: BTreeMap<HostId, PoolId>,
     interfaces: BTreeMap<Key, Interface>,
+    /// The MAC addresses of interfaces with local ids. On Proxmox VE, a new port gets its address later.
+    addresses: BTreeMap<Key, Key>,
     /// The interfaces that are not simply on one port, and when each is examined next.
     unsettled: BTreeMap<Key, Option<Tick>>,
 }
@@ -34,31 +39,6 @@ enum Identity {
     Ids(Option<PoolId>, String, String),
     /// A port name means nothing on another host.
     Port(HostId, String),
-}
-
-#[derive(Debug, Default)]
-struct Interface {
-    places: Vec<Place>,
-    is_duplicate: bool,
-}
-
-/// A port that the interface has, or had a moment ago.
-#[derive(Debug, Clone)]
-struct Place {
-    host: HostId,
-    port: String,
-    vm: String,
-    presence: Presence,
-    since: Tick,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Presence {
-    /// The port exists, and no event has reported it yet.
-    New,
-    Reported,
-    /// The port is gone, or its host does not answer.
-    Missing,
 }
 
 impl VmTracker {
@@ -76,14 +56,11 @@ impl VmTracker {
         }
         let silent = self.pictures.iter().filter(|(_, picture)| picture.is_none());
         let silent: BTreeSet<HostId> = silent.map(|(host, _)| *host).collect();
-        let mut events = Vec::new();
+        let (mut events, known) = (Vec::new(), self.interfaces.len());
         self.unsettled.retain(|key, deadline| {
             let Some(interface) = self.interfaces.get_mut(key) else { return false };
             let mut report = |change, place: &Place| events.push(event(key, change, place));
-            interface.report_moves(&mut report);
-            let arrival = interface.report_arrivals(key.1.mac().is_some(), now, &mut report);
-            let departure = interface.report_departures(&silent, now, &mut report);
-            *deadline = arrival.into_iter().chain(departure).min();
+            *deadline = interface.report(key.1.mac().is_some(), &silent, now, &mut report);
             match interface.places.as_slice() {
                 [] => {
                     self.interfaces.remove(key);
@@ -93,7 +70,38 @@ impl VmTracker {
                 _ => true,
             }
         });
+        if self.interfaces.len() < known {
+            self.addresses.retain(|_, key| self.interfaces.contains_key(key));
+        }
         events
+    }
+
+    /// The ports whose counters [`Self::count`] needs.
+    pub fn questions(&self) -> BTreeMap<HostId, BTreeSet<String>> {
+        let mut questions = BTreeMap::<_, BTreeSet<_>>::new();
+        for place in self.unsettled().flat_map(|(_, interface)| interface.in_question()) {
+            questions.entry(place.host).or_default().insert(place.port.clone());
+        }
+        questions
+    }
+
+    /// Reads how many frames the VMs on ports have sent, for the next [`Self::update`].
+    pub fn count(&mut self, frames: impl Fn(HostId, &str) -> Option<u64>) {
+        for key in self.unsettled.keys() {
+            for place in self.interfaces.get_mut(key).into_iter().flat_map(|it| &mut it.places) {
+                place.count(frames(place.host, &place.port));
+            }
+        }
+    }
+
+    /// Sets [`LaneStatus::waiting_ports`].
+    pub fn mark(&self, lanes: &mut [LaneStatus]) {
+        lanes.iter_mut().for_each(|lane| lane.waiting_ports.clear());
+        for (place, why) in self.unsettled().flat_map(|(_, interface)| interface.waiting()) {
+            if let Ok(at) = lanes.binary_search_by_key(&place.host, |lane| lane.host) {
+                lanes[at].waiting_ports.insert(place.port.clone(), why);
+            }
+        }
     }
 
     /// When [`Self::update`] has something to report even if no host changes.
@@ -102,12 +110,16 @@ impl VmTracker {
     }
 
     pub fn duplicates(&self) -> Vec<DuplicateMac> {
-        let duplicate = |key: &Key| {
-            let interface = self.interfaces.get(key).filter(|interface| interface.is_duplicate)?;
-            let ports = interface.present().map(|place| (place.host, place.port.clone())).collect();
-            Some(DuplicateMac { network: key.0, mac: key.1.mac()?.to_owned(), ports })
-        };
-        self.unsettled.keys().filter_map(duplicate).collect()
+        let duplicates = self.unsettled().filter(|(_, interface)| interface.is_duplicate);
+        let duplicates = duplicates.filter_map(|((network, identity), interface)| {
+            let ports = interface.active().map(|place| (place.host, place.port.clone())).collect();
+            Some(DuplicateMac { network: *network, mac: identity.mac()?.to_owned(), ports })
+        });
+        duplicates.collect()
+    }
+
+    fn unsettled(&self) -> impl Iterator<Item = (&Key, &Interface)> {
+        self.unsettled.keys().filter_map(|key| self.interfaces.get_key_value(key))
     }
 
     fn compare(&mut self, host: HostId, new: Option<&Arc<ObservedHost>>, now: Tick) {
@@ -120,103 +132,63 @@ impl VmTracker {
         let (old, new) = (old.as_deref(), new.map(Arc::as_ref));
         let pool = self.pools.get(&host).copied();
         let (before, after) = (changed_ports(pool, host, old, new), changed_ports(pool, host, new, old));
-        for (key, port, _) in before.difference(&after) {
+        for (key, port, _) in before.keys().filter(|id| !after.contains_key(*id)) {
             self.edit(key).remove(host, port, now);
         }
-        for (key, port, vm) in after.difference(&before) {
-            let places = &mut self.edit(key).places;
-            // Nearly all interfaces have one port.
-            places.reserve_exact(1);
-            places.push(Place { host, port: (*port).into(), vm: (*vm).into(), presence, since: now });
+        for (id @ (key, port, vm), guest) in &after {
+            let has_link = guest.is_link_up != Some(false);
+            match before.get(id) {
+                Some(old) if old.is_link_up == guest.is_link_up => {}
+                Some(_) => {
+                    let places = self.edit(key).places.iter_mut();
+                    places
+                        .filter(|it| it.host == host && it.port == *port)
+                        .for_each(|it| it.has_link = has_link);
+                }
+                None => {
+                    self.learn_address(key, pool, guest);
+                    let places = &mut self.edit(key).places;
+                    // Nearly all interfaces have one port.
+                    places.reserve_exact(1);
+                    places.push(Place {
+                        host,
+                        port: (*port).into(),
+                        vm: (*vm).into(),
+                        known_as: guest.mac.is_empty().then(|| guest.interface.clone()),
+                        presence,
+                        since: now,
+                        has_link,
+                        frames: None,
+                        growths: 0,
+                    });
+                }
+            }
+        }
+    }
+
+    /// The ports of this interface that lack its MAC address count as having it.
+    fn learn_address(&mut self, key: &Key, pool: Option<PoolId>, guest: &ObservedGuest) {
+        if guest.mac.is_empty() || !is_local_id(&guest.vm) {
+            return;
+        }
+        let ids = (key.0, Identity::Ids(pool, guest.vm.clone(), guest.interface.clone()));
+        let former = self.addresses.insert(ids.clone(), key.clone()).unwrap_or(ids);
+        if former != *key && self.interfaces.contains_key(&former) {
+            let lacks_it = |it: &mut Place| {
+                (self.pools.get(&it.host).copied(), &it.vm, it.known_as.as_ref())
+                    == (pool, &guest.vm, Some(&guest.interface))
+            };
+            let places = self.interfaces.get_mut(&former).map(|it| it.places.extract_if(.., lacks_it));
+            let places = Vec::from_iter(places.into_iter().flatten());
+            self.unsettled.insert(former, None);
+            self.edit(key).places.extend(places);
         }
     }
 
     fn edit(&mut self, key: &Key) -> &mut Interface {
+        let key = self.addresses.get(key).unwrap_or(key);
         self.unsettled.insert(key.clone(), None);
         self.interfaces.entry(key.clone()).or_default()
-    }
-}
-
-impl Interface {
-    fn present(&self) -> impl Iterator<Item = &Place> {
-        self.places.iter().filter(|place| place.presence != Presence::Missing)
-    }
-
-    fn remove(&mut self, host: HostId, port: &str, now: Tick) {
-        let is_it = |place: &Place| place.host == host && place.port == port;
-        // An aborted migration is no event.
-        self.places.retain(|place| !(is_it(place) && place.presence == Presence::New));
-        for place in self.places.iter_mut().filter(|place| is_it(place)) {
-            (place.presence, place.since) = (Presence::Missing, now);
-        }
-    }
-
-    /// Pairs each missing port with its successor. One on the same host, as after a reboot, is no move.
-    fn report_moves(&mut self, report: &mut impl FnMut(VmChange, &Place)) {
-        let missing: Vec<Place> = self.places.extract_if(.., |it| it.presence == Presence::Missing).collect();
-        for old in missing {
-            let successors =
-                self.places.iter_mut().filter(|it| it.presence == Presence::New && it.vm == old.vm);
-            let Some(new) = successors.min_by_key(|new| new.host != old.host) else {
-                self.places.push(old);
-                continue;
-            };
-            new.presence = Presence::Reported;
-            if new.host != old.host {
-                report(VmChange::Moved { from: old.host }, new);
-            }
-        }
-    }
-
-    /// Reports new ports and duplicates. While they may be a migration, returns the end of that time.
-    fn report_arrivals(
-        &mut self,
-        has_mac: bool,
-        now: Tick,
-        report: &mut impl FnMut(VmChange, &Place),
-    ) -> Option<Tick> {
-        if let Some(end) = self.migration_end().filter(|end| now < *end && !self.is_duplicate) {
-            return Some(end);
-        }
-        for place in self.places.iter_mut().filter(|place| place.presence == Presence::New) {
-            place.presence = Presence::Reported;
-            report(VmChange::Appeared, place);
-        }
-        let (first, second) = (self.present().next(), self.present().nth(1).filter(|_| has_mac));
-        match (first.or(self.places.first()), second) {
-            (Some(first), Some(second)) if !self.is_duplicate => {
-                report(VmChange::DuplicateMac { other: first.host }, second);
-            }
-            (Some(first), None) if self.is_duplicate => report(VmChange::DuplicateMacResolved, first),
-            _ => {}
-        }
-        self.is_duplicate = second.is_some();
-        None
-    }
-
-    /// Until when a migration explains several ports. Ports of different VMs get only a short delay, for
-    /// hosts that report late.
-    fn migration_end(&self) -> Option<Tick> {
-        let second = self.present().nth(1)?;
-        let is_one_vm = self.present().all(|place| place.vm == second.vm);
-        Some(second.since + if is_one_vm { timing::MIGRATION_OVERLAP } else { timing::MIGRATION_GAP })
-    }
-
-    /// Reports ports that stay missing, and returns when the next is due. VMs of silent hosts may still run.
-    fn report_departures(
-        &mut self,
-        silent: &BTreeSet<HostId>,
-        now: Tick,
-        report: &mut impl FnMut(VmChange, &Place),
-    ) -> Option<Tick> {
-        let due = |place: &Place| {
-            (place.presence == Presence::Missing && !silent.contains(&place.host))
-                .then_some(place.since + timing::MIGRATION_GAP)
-        };
-        for place in self.places.extract_if(.., |place| due(place).is_some_and(|due| due <= now)) {
-            report(VmChange::Disappeared, &place);
-        }
-        self.places.iter().filter_map(due).min()
     }
 }
 
@@ -240,14 +212,16 @@ fn changed_ports<'a>(
     host: HostId,
     picture: Option<&'a ObservedHost>,
     other: Option<&ObservedHost>,
-) -> BTreeSet<(Key, &'a str, &'a str)> {
+) -> BTreeMap<(Key, &'a str, &'a str), &'a ObservedGuest> {
     let changed = picture.into_iter().flat_map(|picture| &picture.bridges).filter(|(uuid, bridge)| {
         !other.and_then(|other| other.bridges.get(uuid)).is_some_and(|other| {
             other.is_one_with(bridge) || (other.network, &other.guests) == (bridge.network, &bridge.guests)
         })
     });
     let ports = changed.flat_map(|(_, bridge)| bridge_ports(host, bridge)).filter(VmPort::has_device);
-    ports.map(|port| ((port.network, Identity::of(pool, port)), port.port, port.guest.vm.as_str())).collect()
+    ports
+        .map(|it| (((it.network, Identity::of(pool, it)), it.port, it.guest.vm.as_str()), it.guest))
+        .collect()
 }
 
 fn event((network, identity): &Key, change: VmChange, place: &Place) -> VmEvent {

@@ -162,3 +162,26 @@ fn brief_outages_of_all_uplinks_add_up() {
     let in_mesh = flap(&mut site(1, "shape=mesh"), |it, is_cut| it.set_cut(C, is_cut));
     assert_eq!(in_mesh, ["Loss flapping:host/p/c h1 h2 h3 h5 h6"]);
 }
+
+#[test]
+fn a_waiting_port_has_no_problem_and_is_no_victim() {
+    let mut world = site(6, "resilience=dual");
+    let unfit = ObservedGuest { mtu: Some(9000), is_protected: true, ..Default::default() };
+    world.hosts.get_mut(&D).unwrap().edit(|rows| {
+        let bridge = rows.bridges.values_mut().find(|it| it.network == Some(NetworkId(1))).unwrap();
+        bridge.guests.insert("new".into(), unfit.clone());
+    });
+    world.changed(D);
+    world.settle();
+    let while_it_waits = |world: &World| {
+        with_view(world, |view| {
+            let mut lanes = view.lanes.to_vec();
+            let lane = lanes.iter_mut().find(|lane| lane.host == D).unwrap();
+            lane.waiting_ports.insert("new".into(), asterism_planner::vms::Waiting::ForItsVm);
+            alarms_in(world, View { lanes: &lanes, ..view })
+        })
+    };
+    assert!(!alarms(&world).is_empty() && while_it_waits(&world).is_empty());
+    assert!(after(&mut world, |it| it.set_cut(D, true)).contains(&"Loss dead:host/p/d new".into()));
+    assert_eq!(while_it_waits(&world), ["Risk dead:host/p/d"]);
+}

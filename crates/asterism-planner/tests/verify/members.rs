@@ -157,3 +157,12 @@ fn a_silent_site_keeps_its_addresses_until_no_tunnel_leads_there() {
     site.iter().for_each(|host| hosts.lose(*host));
     assert_eq!(hosts.pass(HOLDER_LOSS), "replica");
 }
+
+#[test]
+fn a_waiting_port_gets_no_free_address_before_one_that_runs() {
+    let mut hosts = Hosts::new();
+    hosts.lanes[0].waiting_ports.insert("vnet0".into(), asterism_planner::vms::Waiting::Unused);
+    hosts.set(0, [guest("paused")]);
+    assert_eq!(hosts.set(2, [guest("clone")]), "db");
+    assert_eq!(hosts.set(1, []), "clone");
+}

@@ -162,6 +162,10 @@ impl Lanes {
         self.hosts.iter().filter_map(|(host, lane)| Some((*host, meter(lane)?))).collect()
     }
 
+    pub fn sent_frames(&self, host: HostId) -> Option<&asterism_ovsdb::sent_frames::SentFrames> {
+        Some(self.hosts.get(&host)?.session.as_ref()?.sent_frames())
+    }
+
     pub fn callback(&self, host: HostId) -> Option<(OvsdbEndpoint, Callback)> {
         let lane = self.hosts.get(&host)?;
         Some((lane.endpoint.clone(), lane.session.as_ref()?.callback().clone()))

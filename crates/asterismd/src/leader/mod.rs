@@ -303,6 +303,7 @@ impl Leading<'_> {
                 () = sleep_until(wake.unwrap_or_else(far_away)), if wake.is_some() => {}
                 () = sleep_until(show.unwrap_or_else(far_away)), if show.is_some() => self.is_view_current = false,
                 () = self.firewalls.news() => self.is_view_current = false,
+                () = self.vms.news() => self.is_view_current = false,
                 () = self.switchboard.news() => self.is_view_current = false,
                 Some(ended) = self.tasks.join_next() => {
                     if let Err(failed) = ended {
@@ -445,9 +446,9 @@ impl Leading<'_> {
             let mut bridges = self.firewalls.follow(&state);
             bridges.append(&mut self.paths.follow(&state, &leading.lanes));
             self.switchboard.update(bridges, &self.shown, |host| self.lanes.callback(host));
+            leading.vms = self.vms.update(&state, leading, &self.lanes, &self.context.clock);
             leading.firewalls = self.firewalls.update(&state, leading, &self.switchboard);
             leading.backlog_since = self.backlog_since;
-            leading.vms = self.vms.update(&state, leading, &self.context.clock);
         }
         self.log_lost_changes(&view);
         self.context.view.send_if_modified(|shown| {

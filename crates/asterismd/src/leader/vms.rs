@@ -12,9 +12,10 @@ use asterism_planner::{
     Tick,
     vms::{Directory, DuplicateMac, VmChange, VmEvent, VmTracker},
 };
+use tokio::sync::Notify;
 use tracing::{info, warn};
 
-use super::LeadingView;
+use super::{LeadingView, lanes::Lanes};
 use crate::base::clock::Clock;
 
 /// The number of events that are kept.
@@ -43,13 +44,28 @@ pub struct NamedVmEvent {
 #[derive(Default)]
 pub(super) struct VmRecorder {
     tracker: VmTracker,
+    new_counts: Arc<Notify>,
     last_pools: BTreeMap<PoolId, Arc<ObservedPool>>,
     events: Shared<VecDeque<Arc<NamedVmEvent>>>,
 }
 
 impl VmRecorder {
-    pub(super) fn update(&mut self, state: &NetworkState, view: &LeadingView, clock: &Clock) -> VmHistory {
+    /// Also marks the waiting ports in the view's lanes.
+    pub(super) fn update(
+        &mut self,
+        state: &NetworkState,
+        view: &mut LeadingView,
+        hosts: &Lanes,
+        clock: &Clock,
+    ) -> VmHistory {
+        self.tracker.count(|host, port| hosts.sent_frames(host)?.of(port));
         let changes = self.tracker.update(state, &view.lanes, clock.tick());
+        self.tracker.mark(&mut view.lanes);
+        let mut questions = self.tracker.questions();
+        for (host, frames) in view.lanes.iter().filter_map(|it| Some((it.host, hosts.sent_frames(it.host)?)))
+        {
+            frames.ask(questions.remove(&host).unwrap_or_default(), &self.new_counts);
+        }
         let directory = LazyCell::new(|| view.vm_directory());
         for change in changes {
             let name = directory.name(&change.vm).unwrap_or_default();
@@ -74,6 +90,11 @@ impl VmRecorder {
             duplicates: self.tracker.duplicates(),
             last_pools: self.last_pools.clone(),
         }
+    }
+
+    /// Waits until a counter has changed. Cancel safe.
+    pub(super) async fn news(&self) {
+        self.new_counts.notified().await;
     }
 
     pub(super) fn deadline(&self) -> Option<Tick> {

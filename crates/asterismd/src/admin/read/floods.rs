@@ -9,7 +9,7 @@ use asterism_api::v1;
 use asterism_model::{NetworkId, NetworkState, firewall::Limits};
 use asterism_planner::{
     verify::{Kind, Place, Problem, Severity},
-    vms::{VmPort, ports},
+    vms::{VmPort, running_ports},
 };
 
 use crate::{leader::LeadingView, monitoring::live::Meters};
@@ -69,7 +69,7 @@ fn measure<'a>(
     let count = |rate: Option<v1::Rate>| rate.unwrap_or_default().packets_per_second;
     let mut networks: BTreeMap<NetworkId, Vec<_>> = BTreeMap::new();
     for lane in &*leading.lanes {
-        for (vm, traffic) in ports(lane).map_while(|vm| Some((vm, meters.vm(vm.host, vm.port)?))) {
+        for (vm, traffic) in running_ports(lane).map_while(|vm| Some((vm, meters.vm(vm.host, vm.port)?))) {
             let frames = Frames { sent: count(traffic.sent), received: count(traffic.received) };
             networks.entry(vm.network).or_default().push((vm, frames));
         }

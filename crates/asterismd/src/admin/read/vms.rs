@@ -184,7 +184,10 @@ impl<'a> Inventory<'a> {
         interfaces
     }
 
-    fn interface(&self, VmPort { network, host, port, guest }: VmPort<'_>) -> Option<v1::VmInterface> {
+    fn interface(
+        &self,
+        VmPort { network, host, port, guest, is_waiting }: VmPort<'_>,
+    ) -> Option<v1::VmInterface> {
         Some(v1::VmInterface {
             network: self.state.networks().get(&network)?.name.to_string(),
             host: self.state.host_label(host),
@@ -207,10 +210,11 @@ impl<'a> Inventory<'a> {
             is_protected: guest.is_protected,
             traffic: self.meters.vm(host, port),
             last_seen_ms: None,
+            is_waiting,
         })
     }
 }
 
 fn owners<'a>(ports: impl Iterator<Item = VmPort<'a>>) -> BTreeSet<(HostId, &'a str)> {
-    ports.map(|port| port.owner()).collect()
+    ports.filter(|port| !port.is_waiting).map(|port| port.owner()).collect()
 }

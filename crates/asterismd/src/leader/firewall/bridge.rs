@@ -1,10 +1,10 @@
 //! One bridge in the leader's loop: which table it needs, whether it may be written, and what it lacks.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use asterism_firewall::{Ports, zone};
 use asterism_model::{NetworkId, ObservedHost, StoredFence, firewall::FirewallMode};
-use asterism_planner::{LaneStatus, Phase, Tick};
+use asterism_planner::{LaneStatus, Phase, Tick, vms::Waiting};
 use tokio::{
     sync::{Notify, mpsc, watch},
     task::JoinSet,
@@ -100,8 +100,10 @@ impl Bridge {
         is_held: bool,
     ) -> Option<Lack> {
         let picture = lane.filter(|lane| lane.evidence.answers()).and_then(|lane| lane.picture.as_ref());
-        let table =
-            picture.filter(|_| rules.firewall.is_ready).and_then(|it| self.derive(network, rules, it));
+        let table = lane
+            .zip(picture)
+            .filter(|_| rules.firewall.is_ready)
+            .and_then(|(lane, it)| self.derive(network, rules, lane, it));
         let may_write = table.is_some() && !is_held && lane.is_some_and(is_claimed);
         let order = Order { table: self.table.as_ref().map(|(table, _)| Arc::clone(table)), may_write };
         let key = |it: &Order| (it.table.as_ref().map(Arc::as_ptr), it.may_write);
@@ -164,14 +166,19 @@ impl Bridge {
         &mut self,
         network: NetworkId,
         rules: &Arc<Rules>,
+        lane: &LaneStatus,
         picture: &Arc<ObservedHost>,
     ) -> Option<Arc<Table>> {
-        let same = self.table.as_ref().filter(|(table, _)| Arc::ptr_eq(&table.rules, rules));
-        if let Some((table, _)) = same.filter(|(_, source)| Arc::ptr_eq(source, picture)) {
-            return Some(Arc::clone(table));
-        }
         let rows = picture.firewall(network)?;
         let number = |port: &String| u16::try_from(*rows.ofports.get(port)?).ok();
+        let waiting = lane.waiting_ports.iter().filter(|(_, why)| **why == Waiting::ForItsVm);
+        let waiting = BTreeSet::from_iter(waiting.filter_map(|(port, _)| number(port)));
+        let same = self.table.as_ref().filter(|(table, _)| Arc::ptr_eq(&table.rules, rules));
+        if let Some((table, _)) =
+            same.filter(|(it, source)| Arc::ptr_eq(source, picture) && it.ports.waiting == waiting)
+        {
+            return Some(Arc::clone(table));
+        }
         let vlans =
             rows.vlans.iter().filter_map(|(port, vlans)| Some((number(port)?, vlans.clone()))).collect();
         let vms = picture
@@ -180,8 +187,13 @@ impl Bridge {
             .guests
             .iter()
             .filter_map(|(port, guest)| Some((number(port)?, rules.firewall.admission(port, guest))));
-        let ports =
-            Ports { uplink: rows.patch?.try_into().ok()?, zone: zone(network.0), vms: vms.collect(), vlans };
+        let ports = Ports {
+            uplink: rows.patch?.try_into().ok()?,
+            zone: zone(network.0),
+            vms: vms.collect(),
+            vlans,
+            waiting,
+        };
         let is_secure =
             self.table.as_ref().filter(|_| picture.lags).map_or(rows.is_secure, |(it, _)| it.is_secure);
         let table = match same.filter(|(it, _)| it.ports == ports && it.is_secure == is_secure) {

@@ -144,11 +144,11 @@ impl Inspector<'_> {
                 .ports
                 .extend(port);
         }
-        let (severity, harm, verb) = if self.is_enforced() {
-            (Severity::Degraded, Harm::Loss, "cuts")
-        } else {
-            (Severity::Note, Harm::None, "would cut")
+        let judge = |is_cut| match is_cut {
+            true => (Severity::Degraded, Harm::Loss, "cuts"),
+            false => (Severity::Note, Harm::None, "would cut"),
         };
+        let lane = self.leading.lane(host);
         let guests = picture.bridges.get(&rows.bridge).into_iter().flat_map(|bridge| &bridge.guests);
         for (port, guest) in guests.filter(|(port, _)| rows.ofports.contains_key(*port)) {
             let (why, remedy) = match self.firewall.admission(port, guest) {
@@ -172,13 +172,17 @@ impl Inspector<'_> {
                      repeat `asterctl host prepare`",
                 ),
             };
-            let text = format!("the firewall {verb} port {port} off: {why}");
+            let is_waiting = lane.is_some_and(|lane| lane.waiting_ports.contains_key(port));
+            let (severity, harm, verb) = judge(self.is_enforced() && !is_waiting);
+            let when = if is_waiting { " once a VM runs on it" } else { "" };
+            let text = format!("the firewall {verb} port {port} off{when}: {why}");
             let problem = self.report(severity, Kind::FramesLost, Some(host), &text, remedy);
             (problem.ports, problem.harm) = (vec![port.clone()], harm);
         }
         if rows.ofports.len() > MAX_PORTS || self.firewall.members.len() >= MAX_MEMBERS {
             let text =
                 format!("a firewall serves only {MAX_PORTS} ports on a host, and {MAX_MEMBERS} in all");
+            let (severity, ..) = judge(self.is_enforced());
             self.report(severity, Kind::FramesLost, Some(host), &text, "move VMs to another host or network");
         }
     }

@@ -10,8 +10,8 @@ use std::{
 
 use anyhow::Result;
 use asterism_firewall::{
-    Accident, Accidents, Counters, Load, Mirror, PIN_COOKIE, Policy, Ports, compile, has_rules,
-    outdated_drops, pause_records, read,
+    Accident, Accidents, Counters, LEASE_RENEWAL, Load, Mirror, PIN_COOKIE, Policy, Ports, compile,
+    has_rules, outdated_drops, pause_records, read, waiting_lease,
 };
 use asterism_model::firewall::Firewall;
 use asterism_openflow::{Flow, Request, SwitchError};
@@ -152,11 +152,13 @@ impl Session {
         let (mut mirror, mut dumps, start) = (Mirror::default(), Dumps::default(), Instant::now());
         let mut compiled = None::<Arc<Table>>;
         let (mut due, mut earliest, mut asking) = (start, start, Vec::new());
+        let (lease, mut renewal) = (waiting_lease(), start);
         loop {
             if connection.attend().await? {
                 due = start;
             }
             let Order { table, may_write } = self.orders.borrow_and_update().clone();
+            let needs_lease = may_write && table.as_ref().is_some_and(|it| !it.ports.waiting.is_empty());
             if let Some(table) = table {
                 let old = compiled.replace(Arc::clone(&table));
                 if !old.as_ref().is_some_and(|old| Arc::ptr_eq(old, &table)) {
@@ -174,6 +176,11 @@ impl Session {
                 let mut changes = mirror.difference();
                 let mut has_table = changes.is_empty();
                 changes.extend(dumps.stale.iter().map(|&cookie| Request::Delete { cookie }));
+                // A bridge that lacks other flows may have lost the lease too.
+                if needs_lease && (renewal <= Instant::now() || !has_table) {
+                    changes.push(Request::Add(&lease));
+                    renewal = Instant::now() + LEASE_RENEWAL;
+                }
                 if may_write && !changes.is_empty() {
                     let mut unused = Vec::new();
                     if dumps.has_meters {
@@ -202,6 +209,7 @@ impl Session {
                     due = due.min(earliest);
                 }
                 () = sleep_until(due), if compiled.is_some() => {}
+                () = sleep_until(renewal), if needs_lease => {}
             }
         }
     }

@@ -41,6 +41,8 @@ pub struct LaneStatus {
     pub awaits_pool: BTreeMap<NetworkId, Tick>,
     pub pool_service: PoolService,
     pub last_error: Option<String>,
+    /// The ports whose address is in use elsewhere. Empty until [`crate::vms::VmTracker::mark`].
+    pub waiting_ports: BTreeMap<String, crate::vms::Waiting>,
 }
 
 impl LaneStatus {
@@ -82,6 +84,7 @@ impl Lane {
             awaits_pool: self.awaits_pool.clone(),
             pool_service: self.pool_service,
             last_error: self.last_error.clone(),
+            waiting_ports: BTreeMap::new(),
         }
     }
 }

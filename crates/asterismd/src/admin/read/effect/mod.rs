@@ -221,6 +221,14 @@ impl<'a> Index<'a> {
         let Self { state, leading, .. } = self;
         let ports = self.ports.get(&network).into_iter().flatten();
         let ports = ports.filter(|port| state.hosts().get(&port.host).is_some_and(&is_selected));
+        // A VM that migrates to one of these hosts is affected too, but counts once.
+        let is_listed = |port: &VmPort<'_>| {
+            let is_same = |it: &&VmPort<'_>| {
+                it.guest.vm == port.guest.vm && (it.guest.mac == port.guest.mac || !it.guest.vm.is_empty())
+            };
+            !port.is_waiting || ports.clone().filter(is_same).all(|it| it.is_waiting)
+        };
+        let ports = ports.clone().filter(|port| is_listed(port));
         let hosts = state.networks().get(&network).into_iter().flat_map(|it| state.participants_of(it));
         let silent = hosts.filter(|host| is_selected(host) && !leading.evidence.answers(host.id));
         Found {

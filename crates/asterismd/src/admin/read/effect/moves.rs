@@ -68,8 +68,8 @@ impl<'a> Moves<'a> {
 
 pub(super) fn known_ports<'a>(index: &Index<'a>) -> BTreeMap<NetworkId, Vec<VmPort<'a>>> {
     let mut ports = BTreeMap::<_, Vec<_>>::new();
-    for port in index.leading.lanes.iter().flat_map(|lane| last_ports(lane, None)).filter(VmPort::has_device)
-    {
+    let all = index.leading.lanes.iter().flat_map(|lane| last_ports(lane, None));
+    for port in all.filter(|port| port.has_device() && !port.is_waiting) {
         ports.entry(port.network).or_default().push(port);
     }
     ports

@@ -36,7 +36,7 @@ pub enum LabError {
     #[error("{what}")]
     Loss { what: String },
 
-    /// A loss or timeout occurred while the control pair lost probes too, so it proves nothing.
+    /// The control pair was late during a loss, so it proves nothing.
     #[error("{NOT_MEASURED}; the control pair lost {lost} probes ({what})")]
     Busy { what: String, lost: u64 },
 
@@ -87,14 +87,6 @@ impl LabError {
     /// An I/O failure, with what was being done.
     pub fn io(doing: impl Into<String>, source: impl Into<io::Error>) -> Self {
         Self::Io { doing: doing.into(), source: source.into() }
-    }
-
-    /// Whether a busy machine can cause this error.
-    pub fn is_late_or_lost(&self) -> bool {
-        matches!(
-            self,
-            Self::Loss { .. } | Self::Deadline { .. } | Self::CommandDeadline { .. } | Self::Busy { .. }
-        )
     }
 
     /// Formats the error and all its causes on one line.

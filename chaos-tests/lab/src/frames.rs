@@ -7,7 +7,7 @@ use std::{
 
 use nix::{
     ifaddrs::getifaddrs,
-    sys::socket::{self, AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, sockopt},
+    sys::socket::{self, AddressFamily, LinkAddr, MsgFlags, SockFlag, SockProtocol, SockType, sockopt},
 };
 
 use crate::{
@@ -18,7 +18,7 @@ use crate::{
 pub const BROADCAST: [u8; 6] = [0xff; 6];
 /// IEEE 802 reserves this type for local experiments.
 const ETHER_TYPE: [u8; 2] = [0x88, 0xb5];
-const LENGTH_MIN: usize = 60;
+pub(crate) const LENGTH_MIN: usize = 60;
 /// Holds the frames that arrive while the reader waits for a CPU.
 const SOCKET_BUFFER: usize = 4 << 20;
 
@@ -65,13 +65,25 @@ pub fn spare_mac(number: u32) -> [u8; 6] {
     [0x06, 0x77, a, b, c, d]
 }
 
+/// The address that an interface has now.
+pub(crate) fn current_mac(netns: &Netns, interface: &str) -> Result<[u8; 6]> {
+    let read = || link_address(interface)?.addr().ok_or(io::ErrorKind::NotFound.into());
+    let mac = netns.enter(read).and_then(|mac| mac);
+    mac.map_err(|source| {
+        LabError::io(format!("reading the address of {interface} of {}", netns.name()), source)
+    })
+}
+
+fn link_address(interface: &str) -> io::Result<LinkAddr> {
+    let mut own = getifaddrs()?.filter(|found| found.interface_name == interface);
+    own.find_map(|found| found.address?.as_link_addr().copied()).ok_or(io::ErrorKind::NotFound.into())
+}
+
 /// Opens an interface of the calling thread's namespace.
 pub(crate) fn open(interface: &str) -> io::Result<OwnedFd> {
-    let mut own = getifaddrs()?.filter(|found| found.interface_name == interface);
-    let address = own.find_map(|found| found.address?.as_link_addr().copied());
     let flags = SockFlag::SOCK_NONBLOCK | SockFlag::SOCK_CLOEXEC;
     let socket = socket::socket(AddressFamily::Packet, SockType::Raw, flags, SockProtocol::EthAll)?;
-    socket::bind(socket.as_raw_fd(), &address.ok_or(io::ErrorKind::NotFound)?)?;
+    socket::bind(socket.as_raw_fd(), &link_address(interface)?)?;
     // Until it was bound, the socket received from all interfaces.
     while socket::recv(socket.as_raw_fd(), &mut [0], MsgFlags::empty()).is_ok() {}
     // Only the machine's root may exceed `rmem_max`.

@@ -9,6 +9,7 @@
 //! OVSDB with Open vSwitch's tools, so its observations are independent of the product.
 
 mod address;
+mod announcement;
 mod answers;
 mod binaries;
 mod broadcast_probe;
@@ -45,6 +46,7 @@ mod worker;
 mod xapi;
 
 pub use address::{HostName, INTRUDER, OPERATOR, controller as controller_address, mac_of};
+pub use announcement::Announcement;
 pub use answers::{
     ClusterStatus, Fence, Holder, HostStatus, LinkStatus, NetworkStatus, Reactions, ReplicaState,
     ReplicaStatus, StarStatus, TopologyStatus,
@@ -62,7 +64,7 @@ pub use host::{
     Vsctl,
 };
 pub use intruder::{Intruder, broadcast_frame, send_vxlan_from};
-pub use lab::{AllRows, Lab, OFFICE, OFFICE_TAG};
+pub use lab::{AllRows, Lab, Migrated, Migrating, Migration, OFFICE, OFFICE_TAG};
 pub use netns::Netns;
 pub use operator::Operator;
 pub use pki::{Authority, Identity, Keys};

@@ -7,7 +7,10 @@ use std::{
     fmt,
     net::{Ipv4Addr, UdpSocket},
     str::FromStr,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -95,6 +98,7 @@ pub struct Vm {
     spec: VmSpec,
     netns: Netns,
     nic: Arc<Nic>,
+    only_answers: AtomicBool,
 }
 
 impl Vm {
@@ -106,7 +110,7 @@ impl Vm {
         check_name(&spec.name)?;
         let netns = Netns::create(&format!("vm-{}", spec.name))?;
         match Nic::build(&netns, vm_mac(number), spec.cidr, spec.mtu) {
-            Ok(nic) => Ok(Self { spec, netns, nic: Arc::new(nic) }),
+            Ok(nic) => Ok(Self { spec, netns, nic: Arc::new(nic), only_answers: false.into() }),
             Err(error) => {
                 netns.remove()?;
                 Err(error)
@@ -119,6 +123,7 @@ impl Vm {
     /// # Errors
     /// When the namespace cannot be removed.
     pub(crate) fn discard(self) -> Result<()> {
+        self.nic.discard()?;
         self.netns.remove()
     }
 
@@ -146,6 +151,21 @@ impl Vm {
         self.nic.mac()
     }
 
+    pub fn mac_octets(&self) -> [u8; 6] {
+        let mut octets = self.mac().split(':').map(|octet| u8::from_str_radix(octet, 16));
+        [(); 6].map(|()| octets.next().and_then(Result::ok).expect("the laboratory made this address"))
+    }
+
+    /// Whether it is a server that sends nothing unasked, and so repairs no switch's table by itself. Probe
+    /// plans and broadcasters let it start no traffic.
+    pub fn only_answers(&self) -> bool {
+        self.only_answers.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn silence(&self) {
+        self.only_answers.store(true, Ordering::Relaxed);
+    }
+
     pub(crate) fn nic(&self) -> &Arc<Nic> {
         &self.nic
     }
@@ -160,8 +180,14 @@ impl Vm {
     /// # Errors
     /// When the bridge is not there within 60 s.
     pub(crate) fn plug(&self, host: &Host) -> Result<()> {
+        self.add_waiting_port(host)?;
+        self.nic.connect(host.netns(), &self.port())
+    }
+
+    /// Like [`Vm::plug`], but the VM does not run behind the port.
+    pub(crate) fn add_waiting_port(&self, host: &Host) -> Result<()> {
         let (port, bridge) = (self.port(), host.vsctl().wait_for_bridge(&self.spec.bridge, BRIDGE_DEADLINE)?);
-        self.nic.move_to(host.netns(), &port)?;
+        self.nic.add_port(host.netns(), &port, true)?;
         let identify = format!("set Interface {port} external_ids:attached-mac=\"{}\"", self.mac());
         host.vsctl().run(&format!("--may-exist add-port {bridge} {port} -- {identify}")).map(drop)
     }

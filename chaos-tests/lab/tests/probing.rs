@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use asterism_lab::probe::ProbePlan;
+use asterism_lab::probe::{OUTAGE, ProbePlan};
 use asterism_lab::{HostName, LabError, Underlay, in_sandbox, wait};
 use nix::{
     sys::signal::{Signal, kill},
@@ -16,23 +16,27 @@ const TICK: Duration = Duration::from_millis(10);
 const VNI: u32 = 77;
 
 #[test]
-fn exclusive_a_loss_fails_a_check_unless_the_control_pair_lost_probes_too() {
+fn exclusive_a_gap_is_excused_only_if_the_control_pair_was_late_during_it_and_a_timeout_never() {
     in_sandbox!(|| {
         let mut lab = star(3)?;
         let probe = lab.probe(&ProbePlan::new().with_control().all_pairs(lab.vms(), TICK))?;
-        lab.cut(HostName::new(1, 3), Underlay::Transport)?;
-        let cut = probe.mark();
-        let check = || probe.wait_until_calm(cut, TICK, Duration::from_millis(500), |_| true).unwrap_err();
-        let error = check();
-        if !matches!(error, LabError::Deadline { .. }) {
-            return Err(error);
+        let (start, host) = (probe.mark(), HostName::new(1, 3));
+        lab.cut(host, Underlay::Transport)?;
+        wait::pause(OUTAGE * 2);
+        lab.restore(host, Underlay::Transport)?;
+        probe.wait_until_calm(probe.mark(), OUTAGE * 2, OUTAGE * 100, |_| true)?;
+        if let Err(busy @ LabError::Busy { .. }) = probe.report(start).check_gaps(OUTAGE) {
+            return Err(busy);
         }
+
         let switch = std::fs::read_to_string(lab.dir().join("control1/ovs-vswitchd.pid")).unwrap();
         kill(Pid::from_raw(switch.trim().parse().unwrap()), Signal::SIGSTOP).unwrap();
-        assert!(check().to_string().starts_with("not measured: this machine is too busy"));
-        assert!(matches!(probe.report(cut).check_gaps(TICK), Err(LabError::Busy { .. })));
-        let wrong = Err(LabError::Invalid { what: "a wrong row".into() });
-        assert!(matches!(probe.excuse_if_busy::<()>(cut, wrong), Err(LabError::Invalid { .. })));
+        lab.cut(host, Underlay::Transport)?;
+        let cut = probe.mark();
+        let waited = probe.wait_until_calm(cut, TICK, OUTAGE * 2, |_| true);
+        assert!(matches!(waited, Err(LabError::Deadline { .. })));
+        assert!(matches!(probe.report(cut).check_gaps(OUTAGE), Err(LabError::Busy { .. })));
+        assert!(matches!(probe.report(start).check_gaps(OUTAGE), Err(LabError::Loss { .. })));
         Ok(())
     });
 }

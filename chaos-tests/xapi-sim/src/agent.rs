@@ -119,6 +119,14 @@ pub trait HostAgent: Send + Sync + 'static {
         Ok(())
     }
 
+    /// Adds the port of a VM that migrates to the host. Its link stays down until the VM runs there.
+    ///
+    /// # Errors
+    /// On failure the migration fails.
+    fn vif_receive(&self, _host: &AgentHost, _vif: &VifPort) -> Result<(), AgentError> {
+        Ok(())
+    }
+
     /// Plugs a VM's interface into its bridge.
     ///
     /// # Errors

@@ -35,7 +35,7 @@ pub use failure::Failure;
 pub use fault::{Effect, Fault};
 pub use journal::{CallRecord, Outcome};
 pub use simulator::{
-    Binder, ExportedVm, HostSpec, Identity, ImportOptions, InterfaceSpec, Listen, PoolSpec, Simulator,
-    StartError,
+    Arrival, Binder, ExportedVm, HostSpec, Identity, ImportOptions, InterfaceSpec, Listen, PoolSpec,
+    Simulator, StartError,
 };
 pub use value::{NEVER, NULL, Value};

@@ -10,7 +10,6 @@ use std::{
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use asterism_file::{Existing, Readers};
 use asterism_lab::{
-    LabError,
     probe::ATTEMPTS,
     sandbox,
     scenario::{self, Measured, Results, RunOptions, Scenario},
@@ -123,10 +122,7 @@ impl Once {
         sandbox::enter()?;
         let scenario = read(&self.file)?;
         let options = RunOptions { is_long: self.long, keep: self.keep, ..RunOptions::default() };
-        let seen = match scenario::run(&scenario, &options, &mut |text| eprintln!("   {text}")) {
-            Err(LabError::Busy { .. }) => Vec::new(),
-            other => other?,
-        };
+        let seen = scenario::run(&scenario, &options, &mut |text| eprintln!("   {text}"))?;
         println!("{}", serde_json::to_string(&seen)?);
         Ok(ExitCode::SUCCESS)
     }

@@ -27,7 +27,7 @@ pub(crate) struct Shapes {
 enum Benchmark {
     /// Throughput and round-trip time, relative to a plain tunnel
     Traffic,
-    /// Gaps from a host's failure, a migration and a conversion
+    /// Gaps from a host's failure and a conversion
     Interruptions,
     /// CPU use of idle switches
     Idle {

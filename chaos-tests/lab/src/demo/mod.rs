@@ -2,7 +2,7 @@
 //!
 //! A step changes the laboratory under constant probing and returns its measurements and checks
 //! ([`report::StepResult`]). An error, such as a timeout, stops the demo; a failed check does not. A step
-//! that fails while the control pair loses probes is repeated.
+//! is repeated if the control pair was late during the gap that made it fail.
 
 mod centers;
 mod controllers;
@@ -48,7 +48,7 @@ const STEPS: &[Group] = &[
     &[("make a star-center drop large packets", &sickness::sicken_star_center)],
     &[("add a host", &hosts::add)],
     &[("reboot a host with an empty OVSDB", &hosts::reboot)],
-    &[("move a VM to another pool", &vms::move_to_another_pool)],
+    &[("migrate a silent VM to another pool", &vms::migrate_to_another_pool)],
     &[("fail over the master of a XAPI pool", &pools::change_master)],
     &[("cut off a site, and reconnect it", &sites::cut_off)],
     &[("refuse a connection with a firewall", &firewall::refuse_connection)],

@@ -5,7 +5,6 @@
 use std::{fmt::Write as _, time::Duration};
 
 use asterism_lab::{
-    LabError,
     probe::{NOT_MEASURED, ProbeReport, ProbeTotals},
     table::align,
 };
@@ -28,7 +27,7 @@ pub(super) struct StepResult {
     took: Option<(&'static str, Duration)>,
     /// Messages of the failed checks.
     broken: Vec<String>,
-    /// Whether a check failed that must hold under any load.
+    /// Whether a check failed that no load of the machine explains.
     is_unsafe: bool,
     /// Whether an error ended the step, and with it the demo.
     pub(super) has_stopped: bool,
@@ -39,7 +38,7 @@ pub(super) struct StepResult {
 pub(super) enum Verdict {
     Passed,
     Failed,
-    /// A check failed while the control pair lost probes too.
+    /// A gap or a time was too long, and the control pair was late during it.
     NotMeasured,
 }
 
@@ -58,14 +57,16 @@ impl StepResult {
     #[must_use]
     pub(super) fn nothing_lost(self) -> Self {
         let lost = self.probes.lost;
-        self.promise(lost == 0, || format!("{lost} packets lost, expected 0"))
+        let is_unsafe = self.is_unsafe || !self.probes.longest_measured_gap.is_zero();
+        Self { is_unsafe, ..self }.promise(lost == 0, || format!("{lost} packets lost, expected 0"))
     }
 
     /// No pair may have a gap longer than `limit`.
     #[must_use]
     pub(super) fn no_gap_above(self, limit: Duration) -> Self {
         let gap = self.probes.longest_gap;
-        self.promise(gap <= limit, || {
+        let is_unsafe = self.is_unsafe || self.probes.longest_measured_gap > limit;
+        Self { is_unsafe, ..self }.promise(gap <= limit, || {
             format!("gap of {} ms exceeds the limit of {} ms", gap.as_millis(), limit.as_millis())
         })
     }
@@ -113,8 +114,7 @@ impl StepResult {
 
     #[must_use]
     pub(super) fn stopped_by(self, error: &anyhow::Error) -> Self {
-        let is_unsafe = !error.downcast_ref().is_some_and(LabError::is_late_or_lost);
-        Self { has_stopped: true, is_unsafe, ..self.promise(false, || format!("{error:#}")) }
+        Self { has_stopped: true, ..self.invariant(false, || format!("{error:#}")) }
     }
 
     fn verdict(&self) -> Verdict {
@@ -286,6 +286,8 @@ mod tests {
             report.conclusion(1)
         };
         assert_eq!(conclusion([busy(), busy()]), "steps: 1 not measured: this machine is too busy");
+        let elsewhere = ProbeTotals { control_lost: 1, longest_measured_gap: TICK, ..probes(3) };
+        assert_eq!(conclusion([StepResult::of_totals(elsewhere).nothing_lost(), calm(0)]), "steps: 1 failed");
         assert_eq!(conclusion([busy(), calm(0)]), "all checks passed");
         assert_eq!(conclusion([busy(), calm(1)]), "steps: 1 failed");
         assert_eq!(conclusion([calm(1), calm(0)]), "steps: 1 failed");

@@ -66,9 +66,7 @@ impl Testbed {
         });
         result.unwrap_or_else(|error| {
             let probes = self.probe.report_between(start, self.probe.mark()).only(|_| false);
-            if probes.control_lost == 0 {
-                show_logs(&self.lab);
-            }
+            show_logs(&self.lab);
             StepResult::new(&probes).stopped_by(&error)
         })
     }
@@ -80,8 +78,10 @@ impl Testbed {
         self.lab.add_vms(specs).with_context(|| format!("adding VMs to {network}"))
     }
 
-    /// Starts probing all current VM pairs of all networks, and waits until they answer.
+    /// Starts probing all current VM pairs of all networks, and waits until they answer. Half of the VMs only
+    /// answer.
     pub(super) fn probe_all(&mut self) -> Result<()> {
+        self.lab.silence_half_of_the_vms()?;
         self.probe_only(ProbePlan::new().all_pairs(self.lab.vms(), TICK))
     }
 
@@ -100,7 +100,11 @@ impl Testbed {
     /// Waits until the VMs on running hosts stop losing probes. Returns the time from `before` to the start
     /// of the loss-free period.
     pub(super) fn wait_until_calm(&self, before: &Baseline) -> Result<Duration> {
-        Ok(self.probe.wait_until_calm(before.mark, CALM, TIMEOUT, self.lab.live_pairs())?)
+        self.wait_until_calm_since(before.mark)
+    }
+
+    pub(super) fn wait_until_calm_since(&self, since: Mark) -> Result<Duration> {
+        Ok(self.probe.wait_until_calm(since, CALM, TIMEOUT, self.lab.live_pairs())?)
     }
 
     /// Waits until `doctor` prints this text, and returns its line.
@@ -129,11 +133,11 @@ impl Testbed {
         self.probes_of(before, |flow| !is_there(&flow.from) && !is_there(&flow.to))
     }
 
-    /// Checks that no packet was lost or duplicated, and that only fences were written.
+    /// Checks that no packet was lost or duplicated, and that hosts got only fences and a new leader's flush.
     pub(super) fn check_untouched(&self, before: &Baseline) -> Result<StepResult> {
+        let writes = self.lab.needless_writes_since(&before.journals, TIMEOUT)?;
         self.wait_until_calm(before)?;
         let probes = self.probes_since(before);
-        let writes = self.lab.writes_since(&before.journals)?;
         Ok(StepResult::new(&probes)
             .nothing_lost()
             .invariant(probes.duplicates() == 0, || "packets arrived twice".into())

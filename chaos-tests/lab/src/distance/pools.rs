@@ -96,7 +96,9 @@ fn measure_row(
     findings.at_most(title, "ms without traffic in a pool", ms(gap(Some(1)).max(gap(Some(2)))), ms(OUTAGE));
     let events = after.centers[before.centers.len()..].iter().chain(&after.bfd[before.bfd.len()..]);
     findings.broken.extend(events.map(|event| format!("{title}: {event}")));
-    if report.control_lost > 0 {
+    // The leader's reactions have no gap of their own.
+    let inside = report.clone().only(|flow| lab.pool_of(flow).is_some());
+    if report.control_lost > 0 && inside.longest_measured_gap() <= OUTAGE {
         findings.not_measured.extend(findings.broken.drain(known..));
     }
     let [rtt, across, resumed, first, second] =

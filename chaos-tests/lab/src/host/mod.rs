@@ -20,7 +20,7 @@ use std::{
 };
 
 use nix::sys::signal::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::{
     address::{HostName, OVSDB_PORT, PREFIX},
@@ -87,6 +87,8 @@ pub struct Host {
     neighbours: BTreeMap<Ipv4Addr, HostName>,
     /// Its own transport addresses.
     addresses: BTreeSet<Ipv4Addr>,
+    /// Ports of VMs that left while the host was dead or frozen.
+    leftover_ports: Vec<String>,
 }
 
 impl Host {
@@ -110,6 +112,7 @@ impl Host {
             vswitchd: None,
             neighbours: BTreeMap::new(),
             addresses: [name.transport()].into(),
+            leftover_ports: Vec::new(),
         };
         host.install()?;
         host.start()?;
@@ -196,6 +199,23 @@ impl Host {
         rows::names(&self.database_socket(), table, conditions)
     }
 
+    /// Whether it runs, and has this port.
+    pub(crate) fn has_port(&self, port: &str) -> bool {
+        let find = || self.find("Port", json!([["name", "==", port]]));
+        self.state == HostState::Running && find().is_ok_and(|found| !found.is_empty())
+    }
+
+    /// Removes a VM's port from its bridge, at once or when the host runs again.
+    pub(crate) fn remove_port(&mut self, port: &str) -> Result<()> {
+        self.leftover_ports.push(port.to_owned());
+        if self.state == HostState::Running { self.remove_leftover_ports() } else { Ok(()) }
+    }
+
+    fn remove_leftover_ports(&mut self) -> Result<()> {
+        let ports = std::mem::take(&mut self.leftover_ports);
+        ports.iter().try_for_each(|port| self.vsctl().run(&format!("--if-exists del-port {port}")).map(drop))
+    }
+
     /// The transactions that its database has kept so far; see [`Journal::since`].
     ///
     /// # Errors
@@ -267,7 +287,7 @@ impl Host {
         self.start_vswitchd()?;
         self.add_site_bridge()?;
         self.state = HostState::Running;
-        Ok(())
+        self.remove_leftover_ports()
     }
 
     /// Kills the host and starts it as after a re-installation: nothing in its database but the transport
@@ -303,6 +323,7 @@ impl Host {
         };
         self.signal(which, Signal::SIGCONT)?;
         self.state = HostState::Running;
+        self.remove_leftover_ports()?;
         self.install_neighbours() // of hosts that came meanwhile
     }
 

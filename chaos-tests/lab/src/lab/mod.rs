@@ -1,10 +1,11 @@
-//! The running laboratory and lookup of its nodes. See [`faults`] for faults, [`vms`] for VMs and [`watch`]
-//! for measurements.
+//! The running laboratory and lookup of its nodes. See [`faults`] for faults, [`vms`] and
+//! [`migration`] for VMs, and [`watch`] for measurements.
 //!
 //! A sandbox holds one laboratory. Every wait has a deadline, and every error names the operation and the
 //! node. Dropping the laboratory kills its daemons; the rest ends with the sandbox.
 
 mod faults;
+mod migration;
 mod vlan;
 mod vms;
 mod watch;
@@ -35,6 +36,7 @@ use crate::{
     xapi::XapiPool,
 };
 
+pub use migration::{Migrated, Migrating, Migration};
 pub use vlan::{OFFICE, TAG as OFFICE_TAG};
 pub use watch::AllRows;
 

@@ -1,11 +1,10 @@
-//! Creates, attaches and moves VMs, in static and XAPI pools.
+//! Creates and attaches VMs, in static and XAPI pools.
 
-use std::time::Duration;
+use std::collections::BTreeSet;
 
 use super::{Lab, unknown};
 use crate::{
     address::HostName,
-    answers::VifMap,
     error::{LabError, Result},
     host::HostState,
     parallel,
@@ -74,45 +73,6 @@ impl Lab {
         outcome
     }
 
-    /// Moves a running VM to a host in any pool: by live migration within a XAPI pool, otherwise by
-    /// unplugging and plugging. The VM then sends a broadcast, as a guest driver does, so that switches learn
-    /// its location.
-    ///
-    /// # Errors
-    /// When the VM or host is unknown, or the network does not reach the host within 60 s. This is checked
-    /// before the VM is unplugged.
-    pub fn move_vm(&mut self, name: &str, to: HostName) -> Result<()> {
-        self.move_vm_silently(name, to)?;
-        self.vm(name)?.announce()
-    }
-
-    /// Like [`Lab::move_vm`], without the broadcast.
-    ///
-    /// # Errors
-    /// As [`Lab::move_vm`].
-    pub fn move_vm_silently(&mut self, name: &str, to: HostName) -> Result<()> {
-        let Some(mut vm) = self.vms.remove(name) else { return Err(unknown("VM", name, self.vms.keys())) };
-        let moved = self.relocate(&mut vm, to);
-        self.vms.insert(name.to_owned(), vm);
-        moved
-    }
-
-    /// Migrates a running VM from one XAPI pool to another, as `xe vm-migrate` does with the map of
-    /// `asterctl pool vif-map`.
-    ///
-    /// # Errors
-    /// When one of the pools has no XAPI, an interface has no network there, or the migration fails.
-    pub fn migrate_vm(&mut self, name: &str, to: HostName) -> Result<()> {
-        let from = self.vm(name)?.host();
-        let words = ["pool", "vif-map", name, "--from", &from.pool_name(), "--to", &to.pool_name()];
-        let networks = self.ask_json::<VifMap>(&words)?.map;
-        self.xapi(from.pool)?.send_vm(self.vm(name)?, self.xapi(to.pool)?, to, &networks)?;
-        let known: Vec<String> = self.vms.keys().cloned().collect();
-        let vm = self.vms.get_mut(name).ok_or_else(|| unknown("VM", name, known))?;
-        vm.now_on(to);
-        vm.announce()
-    }
-
     /// Reattaches a host's VMs that were stopped or lost their ports in a reboot. Waits up to 60 s for each.
     ///
     /// # Errors
@@ -128,13 +88,8 @@ impl Lab {
     /// # Errors
     /// When there is no such host.
     pub fn can_replug_vms(&self, name: HostName) -> Result<bool> {
-        let host = self.host(name)?;
-        let is_there = |vm: &&Vm| match self.xapi.get(&name.pool) {
-            Some(pool) => pool.find_network(vm, name).is_ok(),
-            None => host.vsctl().wait_for_bridge(&vm.spec().bridge, Duration::ZERO).is_ok(),
-        };
         let mut vms = self.vms.values().filter(|vm| vm.host() == name);
-        Ok(host.state() == HostState::Running && vms.all(|vm| is_there(&vm)))
+        Ok(self.host(name)?.state() == HostState::Running && vms.all(|vm| self.can_run_vm(vm.name(), name)))
     }
 
     /// Stops and detaches all VMs of a host.
@@ -152,30 +107,49 @@ impl Lab {
     /// # Errors
     /// When `ip` fails.
     pub fn pin_neighbours(&self, network: &str) -> Result<()> {
+        self.pin(network, |_, _| true)
+    }
+
+    /// Makes a VM a server that [only answers](Vm::only_answers). It and the present machines of its network
+    /// get permanent ARP entries for each other, since it would repair the switches' tables with each ARP
+    /// request or reply.
+    ///
+    /// # Errors
+    /// When there is no such VM, or `ip` fails.
+    pub fn silence_vm(&self, name: &str) -> Result<()> {
+        let vm = self.vm(name)?;
+        vm.silence();
+        self.pin_silent(&vm.spec().network)
+    }
+
+    /// [Silences](Lab::silence_vm) every second VM, by name, in each network that has no such VM yet.
+    ///
+    /// # Errors
+    /// When `ip` fails.
+    pub fn silence_half_of_the_vms(&self) -> Result<()> {
+        let networks: BTreeSet<&String> = self.vms().map(|vm| &vm.spec().network).collect();
+        networks.into_iter().try_for_each(|network| {
+            let vms = || self.vms().filter(|vm| vm.spec().network == *network);
+            if !vms().any(Vm::only_answers) {
+                vms().skip(1).step_by(2).for_each(Vm::silence);
+            }
+            self.pin_silent(network)
+        })
+    }
+
+    fn pin_silent(&self, network: &str) -> Result<()> {
+        self.pin(network, |one, other| one.only_answers() || other.only_answers())
+    }
+
+    /// Gives the selected pairs of a network's machines permanent ARP entries for each other.
+    fn pin(&self, network: &str, which: impl Fn(&Vm, &Vm) -> bool) -> Result<()> {
         let vms = || self.vms().chain(self.site_machines()).filter(|vm| vm.spec().network == network);
         let entry =
             |vm: &Vm| format!("neigh replace {} lladdr {} dev eth0 nud permanent\n", vm.address(), vm.mac());
-        let entries: String = vms().map(entry).collect();
-        vms().try_for_each(|vm| vm.netns().ip("adding ARP entries", &entries))
-    }
-
-    fn relocate(&self, vm: &mut Vm, to: HostName) -> Result<()> {
-        let (from, target) = (vm.host(), self.host(to)?);
-        match self.xapi.get(&to.pool) {
-            Some(pool) if from.pool == to.pool => pool.migrate_vm(vm, to)?,
-            Some(pool) => {
-                pool.wait_for_network(vm, to)?;
-                self.unplug(vm)?;
-                pool.start_vm(vm, to)?;
-            }
-            None => {
-                target.vsctl().wait_for_bridge(&vm.spec().bridge, crate::vm::BRIDGE_DEADLINE)?;
-                self.unplug(vm)?;
-                vm.plug(target)?;
-            }
-        }
-        vm.now_on(to);
-        Ok(())
+        vms().try_for_each(|vm| {
+            let entries: String = vms().filter(|other| which(vm, other)).map(entry).collect();
+            vm.netns().ip("adding ARP entries", entries)
+        })
     }
 
     fn plug(&self, vm: &Vm) -> Result<()> {

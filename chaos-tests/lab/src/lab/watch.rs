@@ -130,6 +130,24 @@ impl Lab {
         })
     }
 
+    /// Waits until the leader has stopped writing. Returns the [transactions](Self::writes_since) apart from
+    /// the flushes of leaders that are newer than `before`: each flushes what another may have left undone.
+    ///
+    /// # Errors
+    /// As [`Self::wait_until_unwritten`].
+    pub fn needless_writes_since(
+        &self,
+        before: &BTreeMap<HostName, Journal>,
+        deadline: Duration,
+    ) -> Result<Vec<(HostName, JournalEntry)>> {
+        self.wait_until_unwritten(deadline)?;
+        let epoch = |entry: &JournalEntry| entry.fence.as_ref().map(|fence| fence.epoch);
+        let last_epoch = before.values().flat_map(Journal::entries).filter_map(epoch).max();
+        let mut writes = self.writes_since(before)?;
+        writes.retain(|(_, write)| !(write.is_flush() && epoch(write) > last_epoch));
+        Ok(writes)
+    }
+
     /// Transactions since `before`, excluding the switch's own and leaders' claims. Skips hosts whose
     /// database was recreated.
     ///

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::{CONTROL_GRACE, Flow, GRACE, report::FlowReport};
+use super::{BFD_DETECTION, CONTROL_GRACE, Flow, GRACE, report::FlowReport};
 
 /// One probe. At 100 probes per second and flow, keeping every record costs little memory.
 #[derive(Clone, Copy, Debug)]
@@ -57,8 +57,13 @@ impl FlowLog {
         }
     }
 
-    /// Results of the probes sent in `[from, to)`.
-    pub(super) fn report(&self, (from, to): (Duration, Duration)) -> FlowReport {
+    /// Results of the probes sent in `[from, to)`. `stalls` has the start and length of each time in which
+    /// the control pair was late.
+    pub(super) fn report(
+        &self,
+        (from, to): (Duration, Duration),
+        stalls: &[(Duration, Duration)],
+    ) -> FlowReport {
         let start = self.records.partition_point(|record| record.sent < from);
         let end = self.records.partition_point(|record| record.sent < to).max(start);
         let records = &self.records[start..end];
@@ -66,7 +71,13 @@ impl FlowLog {
         let duplicates = records.iter().map(|record| u64::from(record.answers.saturating_sub(1))).sum();
         let skipped =
             self.skips.iter().filter(|(at, _)| (from..to).contains(at)).map(|(_, n)| u64::from(*n)).sum();
-        let (gap_start, longest_gap) = longest_gap(records, to);
+        let mut gaps = gaps(records, to);
+        let (gap_start, longest_gap) = longest(&gaps);
+        gaps.retain(|&(start, length)| {
+            let is_during =
+                |&(stall, lasted): &(_, _)| stall < start + length && start < stall + lasted + BFD_DETECTION;
+            !stalls.iter().any(is_during)
+        });
         FlowReport {
             flow: self.flow.clone(),
             sent: records.len() as u64,
@@ -74,6 +85,7 @@ impl FlowLog {
             duplicates,
             skipped,
             longest_gap,
+            longest_measured_gap: longest(&gaps).1,
             gap_after: gap_start.saturating_sub(from),
             round_trip_max: records.iter().filter_map(|record| record.round_trip).max(),
         }
@@ -114,11 +126,11 @@ impl FlowLog {
 }
 
 /// Start and length of the longest gap; zeros if nothing was lost.
-fn longest_gap(records: &[Record], end: Duration) -> (Duration, Duration) {
+fn longest(gaps: &[(Duration, Duration)]) -> (Duration, Duration) {
     let first_longest = |longest: (Duration, Duration), gap: (Duration, Duration)| {
         if gap.1 > longest.1 { gap } else { longest }
     };
-    gaps(records, end).into_iter().fold((Duration::ZERO, Duration::ZERO), first_longest)
+    gaps.iter().copied().fold((Duration::ZERO, Duration::ZERO), first_longest)
 }
 
 /// All gaps. A gap lasts from sending the first lost probe to sending the next answered one.
@@ -164,20 +176,28 @@ mod tests {
 
     #[test]
     fn losses_duplicates_and_the_longest_gap_are_counted() {
-        let report = log("xx..x...x2").report((ms(0), ms(100)));
+        let report = log("xx..x...x2").report((ms(0), ms(100)), &[]);
         assert_eq!((report.sent, report.received, report.lost(), report.duplicates), (10, 5, 5, 1));
         assert_eq!((report.gap_after, report.longest_gap), (ms(50), ms(30)));
     }
 
     #[test]
+    fn a_stall_excuses_only_the_gap_that_it_overlaps_or_begins() {
+        // Gaps of 50 ms at 500 ms, and of 20 ms at 1,050 ms.
+        let log = log(&format!("{0}.....{0}..{0}", "x".repeat(50)));
+        let measured = |stall| log.report((ms(0), ms(1570)), &[(ms(stall), ms(25))]).longest_measured_gap;
+        assert_eq!([170, 180, 540, 550, 1060].map(measured), [50, 20, 20, 50, 50].map(ms));
+    }
+
+    #[test]
     fn a_window_counts_what_was_sent_in_it() {
-        let report = log("..xxxx..").report((ms(20), ms(60)));
+        let report = log("..xxxx..").report((ms(20), ms(60)), &[]);
         assert_eq!((report.sent, report.lost(), report.longest_gap), (4, 0, ms(0)));
     }
 
     #[test]
     fn a_gap_that_has_not_ended_counts_to_the_end() {
-        assert_eq!(log("xx...").report((ms(0), ms(50))).longest_gap, ms(30));
+        assert_eq!(log("xx...").report((ms(0), ms(50)), &[]).longest_gap, ms(30));
     }
 
     #[test]
@@ -191,9 +211,9 @@ mod tests {
         let mut log = log("");
         let sequence = log.sent(ms(0));
         log.answered(sequence, GRACE + ms(1));
-        assert_eq!(log.report((ms(0), ms(1))).lost(), 1);
+        assert_eq!(log.report((ms(0), ms(1)), &[]).lost(), 1);
         log.answered(sequence, GRACE + ms(2));
-        assert_eq!(log.report((ms(0), ms(1))).duplicates, 1);
+        assert_eq!(log.report((ms(0), ms(1)), &[]).duplicates, 1);
     }
 
     #[test]

@@ -4,9 +4,9 @@
 //! leaves the CPU to the switches. A probe is a UDP datagram and its answer. Probes that the prober itself
 //! was too late to send are counted as *skipped*, never as lost.
 //!
-//! A plan can add the *control pair*, which Asterism does not manage. A loss or timeout counts only if that
-//! pair lost nothing. Otherwise the step is repeated, and after [`ATTEMPTS`] it is reported as
-//! [`NOT_MEASURED`]. Every other failure counts under any load.
+//! A plan can add the *control pair*, which Asterism does not manage. A gap proves nothing if that
+//! pair was late during it. The step is repeated then, and after [`ATTEMPTS`] it is reported as
+//! [`NOT_MEASURED`]. A timeout, and every other failure, counts under any load.
 
 mod engine;
 mod flow_log;
@@ -44,8 +44,9 @@ pub const GRACE: Duration = Duration::from_secs(1);
 const CONTROL_GRACE: Duration = Duration::from_millis(40);
 /// Time between two probes of the control pair.
 const CONTROL_INTERVAL: Duration = Duration::from_millis(25);
-/// How long a stall affects a network: BFD that went down restarts with one packet per second.
-const AFTERMATH: Duration = Duration::from_secs(3);
+/// A gap counts from this long before its first lost probe. A stalled switch only delays probes, and loses
+/// them when BFD has given up after three intervals.
+const BFD_DETECTION: Duration = Duration::from_millis(300);
 
 /// How often a step runs if the machine is too busy.
 pub const ATTEMPTS: u32 = 3;
@@ -127,26 +128,32 @@ impl ProbePlan {
         self
     }
 
-    /// Every pair of VMs that share a network label, once.
+    /// Every pair of VMs that share a network label, once. A VM that [only answers](Vm::only_answers) starts
+    /// no probe, so two of them are no pair.
     #[must_use]
     pub fn all_pairs<'a>(mut self, vms: impl IntoIterator<Item = &'a Vm>, interval: Duration) -> Self {
         let vms: Vec<&Vm> = vms.into_iter().collect();
-        for (index, from) in vms.iter().enumerate() {
-            let peers = vms[index + 1..].iter().filter(|to| to.spec().network == from.spec().network);
-            self = peers.fold(self, |plan, to| plan.pair(from.name(), to.name(), interval));
+        for (index, one) in vms.iter().enumerate() {
+            for other in vms[index + 1..].iter().filter(|other| other.spec().network == one.spec().network) {
+                let (from, to) = if one.only_answers() { (other, one) } else { (one, other) };
+                if !from.only_answers() {
+                    self = self.pair(from.name(), to.name(), interval);
+                }
+            }
         }
         self
     }
 
-    /// Each VM to the next of its network, and the last to the first: every VM twice, at little cost.
+    /// Each VM is probed by the nearest one before it in its network that may start probes, and the first by
+    /// the last. This covers every VM at little cost.
     #[must_use]
     pub fn ring<'a>(mut self, vms: impl IntoIterator<Item = &'a Vm>, interval: Duration) -> Self {
         let vms: Vec<&Vm> = vms.into_iter().collect();
-        for (index, from) in vms.iter().enumerate() {
-            let (before, after) = vms.split_at(index + 1);
-            let network = &from.spec().network;
-            let next = after.iter().chain(before).find(|to| to.spec().network == *network);
-            if let Some(to) = next.filter(|to| to.name() != from.name()) {
+        for (index, to) in vms.iter().enumerate() {
+            let mut others = vms[index + 1..].iter().chain(&vms[..index]);
+            if let Some(from) =
+                others.rfind(|from| from.spec().network == to.spec().network && !from.only_answers())
+            {
                 self = self.pair(from.name(), to.name(), interval);
             }
         }
@@ -174,6 +181,18 @@ impl From<&Vm> for Endpoint {
 /// A point in time during probing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Mark(Instant);
+
+impl From<Instant> for Mark {
+    fn from(instant: Instant) -> Self {
+        Self(instant)
+    }
+}
+
+impl From<Mark> for Instant {
+    fn from(mark: Mark) -> Self {
+        mark.0
+    }
+}
 
 impl Mark {
     /// Time since the mark.
@@ -252,26 +271,25 @@ impl Probe {
     pub fn report_between(&self, since: Mark, until: Mark) -> ProbeReport {
         let window = (self.offset(since), self.offset(until));
         let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
-        let flows = logs.iter().filter(|log| !log.is_control).map(|log| log.report(window)).collect();
         // Younger probes of the control pair may still be answered in time.
         let decided = window.1.min(self.start.elapsed().saturating_sub(CONTROL_GRACE));
-        let control = logs.iter().filter(|log| log.is_control);
-        let control_lost =
-            control.map(|log| log.report((window.0.saturating_sub(AFTERMATH), decided)).lost());
-        ProbeReport { flows, control_lost: control_lost.sum() }
+        let watched = (window.0.saturating_sub(BFD_DETECTION), decided);
+        let control = || logs.iter().filter(|log| log.is_control);
+        let stalls = Vec::from_iter(control().flat_map(|log| log.gaps(watched, Duration::ZERO)));
+        ProbeReport {
+            flows: logs.iter().filter(|log| !log.is_control).map(|log| log.report(window, &stalls)).collect(),
+            control_lost: control().map(|log| log.report(watched, &[]).lost()).sum(),
+        }
     }
 
-    /// Passes on the outcome of a wait or of a check of losses since the mark.
+    /// The error for a fault that no probe shows: something took too long, or the leader reacted as it does
+    /// to lost BFD packets. `since` must be the beginning of that.
     ///
-    /// # Errors
-    /// [`LabError::Busy`] in place of a timeout or loss, if the control pair lost probes in that time.
-    pub fn excuse_if_busy<T>(&self, since: Mark, outcome: Result<T>) -> Result<T> {
-        let lost = self.report_between(since, self.mark()).control_lost;
-        match outcome {
-            Err(error) if lost > 0 && error.is_late_or_lost() => {
-                Err(LabError::Busy { what: error.chain(), lost })
-            }
-            other => other,
+    /// It is [`LabError::Busy`] if the control pair has been late since, and otherwise [`LabError::Loss`].
+    pub fn failure(&self, since: Mark, what: String) -> LabError {
+        match self.report_between(since, self.mark()).control_lost {
+            0 => LabError::Loss { what },
+            lost => LabError::Busy { what, lost },
         }
     }
 
@@ -314,7 +332,7 @@ impl Probe {
     /// `since` to the start of that period.
     ///
     /// # Errors
-    /// [`LabError::Deadline`] naming flows that still lose, or [`LabError::Busy`].
+    /// [`LabError::Deadline`] naming a flow that still loses.
     pub fn wait_until_calm(
         &self,
         since: Mark,
@@ -335,7 +353,7 @@ impl Probe {
             }
             Ok(worst.saturating_sub(from))
         };
-        self.excuse_if_busy(since, until("all chosen pairs answer one another", deadline, is_calm))
+        until("all chosen pairs answer one another", deadline, is_calm)
     }
 
     fn offset(&self, mark: Mark) -> Duration {

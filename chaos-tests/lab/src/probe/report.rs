@@ -36,6 +36,8 @@ pub struct FlowReport {
     pub skipped: u64,
     /// From the sending of a first lost probe to that of the next answered one, or to the end.
     pub longest_gap: Duration,
+    /// The longest gap during which the control pair was never late.
+    pub longest_measured_gap: Duration,
     /// Start of the longest gap, relative to the start of the report.
     pub gap_after: Duration,
     pub round_trip_max: Option<Duration>,
@@ -74,6 +76,9 @@ pub struct ProbeTotals {
     #[serde(default)]
     pub control_lost: u64,
     pub longest_gap: Duration,
+    /// The longest gap during which the control pair was never late.
+    #[serde(default)]
+    pub longest_measured_gap: Duration,
     pub round_trip_max: Duration,
 }
 
@@ -102,9 +107,14 @@ impl ProbeReport {
         self.flows.iter().map(|flow| flow.longest_gap).max().unwrap_or_default()
     }
 
+    /// The longest gap of any pair during which the control pair was never late.
+    pub fn longest_measured_gap(&self) -> Duration {
+        self.flows.iter().map(|flow| flow.longest_measured_gap).max().unwrap_or_default()
+    }
+
     /// # Errors
     /// [`LabError::Loss`] if a pair lost probes for `limit` or longer, or [`LabError::Busy`] if the control
-    /// pair lost probes too. A limit of zero allows no loss.
+    /// pair was late during each such gap. A limit of zero allows no loss.
     ///
     /// # Panics
     /// When no probe was sent, since the check would prove nothing.
@@ -114,9 +124,11 @@ impl ProbeReport {
             return Ok(());
         }
         let what = format!("a gap has reached the limit of {limit:?}:\n{self}");
-        Err(match self.control_lost {
-            0 => LabError::Loss { what },
-            lost => LabError::Busy { what, lost },
+        let measured = self.longest_measured_gap();
+        Err(if measured.is_zero() || measured < limit {
+            LabError::Busy { what, lost: self.control_lost }
+        } else {
+            LabError::Loss { what }
         })
     }
 
@@ -137,6 +149,7 @@ impl ProbeReport {
             skipped: self.flows.iter().map(|flow| flow.skipped).sum(),
             control_lost: self.control_lost,
             longest_gap: self.longest_gap(),
+            longest_measured_gap: self.longest_measured_gap(),
             round_trip_max: self
                 .flows
                 .iter()

@@ -44,6 +44,12 @@ impl JournalEntry {
         })
     }
 
+    /// Whether it writes nothing but a fence and the column by which ports are flushed.
+    pub fn is_flush(&self) -> bool {
+        const FLUSH: [&str; 3] = ["Port.other_config", "Open_vSwitch.external_ids", "Open_vSwitch.next_cfg"];
+        self.written.contains(FLUSH[0]) && self.written.iter().all(|place| FLUSH.contains(&place.as_str()))
+    }
+
     /// Only what each new leader writes: its claim, or its address for the bridge for test packets.
     pub fn is_fence_only(&self) -> bool {
         self.fence_only

@@ -55,7 +55,7 @@ pub fn run_isolated(test: &str) -> bool {
             assert!(status.success(), "{test} failed inside the sandbox ({status}); see its output above");
             return false;
         }
-        report(&format!("{test}: the control pair lost probes in attempt {attempt} of {ATTEMPTS}"));
+        report(&format!("{test}: the control pair was late during a gap in attempt {attempt} of {ATTEMPTS}"));
     }
     cannot_run(test, NOT_MEASURED);
     false

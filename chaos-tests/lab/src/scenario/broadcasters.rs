@@ -1,5 +1,5 @@
-//! Sends a numbered broadcast from every VM every 50 ms (less often with many VMs) and counts the received
-//! copies.
+//! Sends a numbered broadcast from each VM every 50 ms (less often with many VMs) and counts the received
+//! copies. A VM that only answers just listens.
 //!
 //! A duplicate took two paths, so it reveals even a brief loop. The thread also measures its own scheduling
 //! stalls, because timings during a stall are unreliable.
@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use super::tally::Tally;
+use super::tally::{Listener, Tally};
 use crate::{
     error::Result,
     probe::{Endpoint, open, readable},
@@ -47,21 +47,22 @@ pub struct Broadcasters {
 
 struct Broadcaster {
     socket: UdpSocket,
-    to: SocketAddr,
+    /// `None` if the VM only answers.
+    to: Option<SocketAddr>,
 }
 
 impl Broadcasters {
     /// # Errors
     /// When a socket cannot be opened in a VM.
     pub fn start<'a>(vms: impl IntoIterator<Item = &'a Vm>) -> Result<Self> {
-        let (mut sockets, mut names) = (Vec::new(), Vec::new());
+        let (mut sockets, mut listeners) = (Vec::new(), Vec::new());
         for vm in vms {
-            let name = vm.name().to_owned();
-            let to = (vm.spec().cidr.broadcast(), PORT).into();
+            let to = (!vm.only_answers()).then(|| (vm.spec().cidr.broadcast(), PORT).into());
             sockets.push(Broadcaster { socket: open(&Endpoint::from(vm), PORT)?, to });
-            names.push((name, vm.spec().network.clone()));
+            let (name, network) = (vm.name().to_owned(), vm.spec().network.clone());
+            listeners.push(Listener { name, network, sends: to.is_some() });
         }
-        let shared = Arc::new(Mutex::new(Shared { tally: Tally::new(names), stalls: Vec::new() }));
+        let shared = Arc::new(Mutex::new(Shared { tally: Tally::new(listeners), stalls: Vec::new() }));
         let held = Arc::clone(&shared);
         let worker = Worker::start("broadcasters", move |ending| run(&sockets, &held, &ending))?;
         Ok(Self { shared, _worker: worker })
@@ -89,7 +90,7 @@ fn run(sockets: &[Broadcaster], shared: &Mutex<Shared>, ending: &Ending) {
         if is_due {
             for (sender, broadcaster) in (0..).zip(sockets) {
                 // A failed send counts as a lost frame.
-                drop(broadcaster.socket.send_to(&encode(sender, number), broadcaster.to));
+                drop(broadcaster.to.map(|to| broadcaster.socket.send_to(&encode(sender, number), to)));
             }
             number += 1;
         }

@@ -24,6 +24,9 @@ pub struct Measured {
     pub pairs: usize,
     /// The longest gap of any pair.
     pub gap_ms: u64,
+    /// The longest one during which the control pair was never late.
+    #[serde(default)]
+    pub measured_gap_ms: u64,
     /// Probes lost by the pair that lost most.
     pub lost: u64,
     pub lost_of_all: u64,
@@ -107,7 +110,9 @@ pub(super) fn judge(
     };
     let is_excused = |promise: &&Promise| {
         let is_loss = match promise {
-            Promise::Gap { .. } | Promise::Settled { .. } | Promise::Lost { .. } => true,
+            Promise::Gap { below } => u128::from(seen.measured_gap_ms) < below.as_millis(),
+            Promise::Lost { .. } => seen.measured_gap_ms == 0,
+            Promise::Settled { .. } => true,
             // The leader must flush ports after a switch without CPU time has lost BFD packets.
             Promise::NoRows => writes.rows.is_empty(),
             Promise::RowsOnlyOf(_) | Promise::BroadcastsOnce | Promise::NoLoop => false,
@@ -156,15 +161,19 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_is_not_measured_only_if_the_control_pair_lost_probes() {
-        let verdicts = |gap_ms, control_lost, strange| {
+    fn a_gap_is_not_measured_only_if_the_control_pair_was_late_during_it() {
+        let verdicts = |gap_ms, measured_gap_ms, strange| {
             let broadcasts = Received { strange, ..Received::default() };
-            let seen = Measured { gap_ms, control_lost, broadcasts, stall_ms: 300, ..Measured::default() };
+            let seen =
+                Measured { gap_ms, measured_gap_ms, control_lost: 1, broadcasts, ..Measured::default() };
             let seen = judged(Promise::Gap { below: Duration::from_millis(500) }, seen, &Writes::default());
             (seen.broken.len(), seen.not_measured.len())
         };
-        assert_eq!([verdicts(499, 1, 0), verdicts(500, 0, 0), verdicts(500, 1, 0)], [(0, 0), (1, 0), (0, 1)]);
-        assert_eq!(verdicts(0, 1, 1), (1, 0), "isolation holds under any load");
+        assert_eq!(
+            [verdicts(499, 499, 0), verdicts(900, 500, 0), verdicts(500, 499, 0)],
+            [(0, 0), (1, 0), (0, 1)]
+        );
+        assert_eq!(verdicts(0, 0, 1), (1, 0), "isolation holds under any load");
     }
 
     #[test]

@@ -225,7 +225,9 @@ fn promise(words: &mut Cursor<'_>, names: &Names) -> Parsed<Promise> {
             words.expect("<=")?;
             Ok(Promise::Lost { at_most: number(&words.next("a number of probes")?)? })
         }
-        "rows" if words.take("only") => Ok(Promise::RowsOnlyOf(places(words, names)?)),
+        "rows" if words.take("only") => {
+            Ok(Promise::RowsOnlyOf(if words.take("flushes") { Vec::new() } else { places(words, names)? }))
+        }
         "rows" => {
             words.expect("0")?;
             Ok(Promise::NoRows)

@@ -57,13 +57,7 @@ pub fn run(
     if let Some(to) = &options.keep {
         run.testbed.lab.keep_files(to)?;
     }
-    match taken {
-        // A repetition would hide the promise that was broken before.
-        Err(LabError::Busy { .. }) if run.measured.iter().any(|seen| !seen.broken.is_empty()) => {
-            Ok(run.measured)
-        }
-        other => other.map(|()| run.measured),
-    }
+    taken.map(|()| run.measured)
 }
 
 struct Run<'a> {
@@ -102,11 +96,7 @@ impl Run<'_> {
                     progress(&format!("--- c{}:\n{}", controller.node(), controller.log_tail(15)));
                 }
                 let what = format!("{}:{}: {}", scenario.name, step.line, error.chain());
-                return Err(if matches!(error, LabError::Busy { .. }) {
-                    error
-                } else {
-                    LabError::Invalid { what }
-                });
+                return Err(LabError::Invalid { what });
             }
         }
         Ok(())
@@ -166,7 +156,7 @@ impl Run<'_> {
             self.testbed.lab.cut(host, Underlay::Transport)?;
         }
         for step in &measure.steps {
-            probe.excuse_if_busy(mark, self.testbed.take(&step.verb))?;
+            self.testbed.take(&step.verb)?;
             if step.verb == Verb::WaitSettled {
                 settled_ms = Some(milliseconds(start.elapsed()));
             }
@@ -192,6 +182,7 @@ impl Run<'_> {
             hosts,
             pairs: report.flows.len(),
             gap_ms: milliseconds(report.longest_gap()),
+            measured_gap_ms: milliseconds(report.longest_measured_gap()),
             lost: report.flows.iter().map(|flow| flow.lost()).max().unwrap_or(0),
             lost_of_all: report.lost(),
             answered_twice: report.duplicates(),

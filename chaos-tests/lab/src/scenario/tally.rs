@@ -13,12 +13,20 @@ const SWITCHING: Duration = Duration::from_millis(250);
 /// Copies of every frame at every listener.
 #[derive(Clone, Debug)]
 pub struct Tally {
-    /// Name and network of each VM.
-    vms: Vec<(String, String)>,
+    vms: Vec<Listener>,
     /// (listener, sender): copies, by the frame's number.
     copies: BTreeMap<(usize, usize), Vec<u8>>,
     /// By the frame's number.
     sent: Vec<SystemTime>,
+}
+
+/// A VM that counts broadcasts.
+#[derive(Clone, Debug)]
+pub(super) struct Listener {
+    pub(super) name: String,
+    pub(super) network: String,
+    /// Whether it broadcasts too.
+    pub(super) sends: bool,
 }
 
 /// Broadcast statistics of a period.
@@ -40,16 +48,16 @@ pub struct Received {
 }
 
 impl Tally {
-    pub(super) fn new(vms: Vec<(String, String)>) -> Self {
+    pub(super) fn new(vms: Vec<Listener>) -> Self {
         Self { vms, copies: BTreeMap::new(), sent: Vec::new() }
     }
 
-    /// Records that every VM has sent another broadcast.
+    /// Records that each sender has sent another broadcast.
     pub(super) fn record_sent(&mut self, at: SystemTime) {
         self.sent.push(at);
     }
 
-    /// Number of broadcasts that each VM has sent.
+    /// Number of broadcasts that each sender has sent.
     pub fn calls(&self) -> usize {
         self.sent.len()
     }
@@ -81,13 +89,13 @@ impl Tally {
     pub fn since(&self, from: usize, which: impl Fn(&str) -> bool) -> Received {
         let mut sum = Received::default();
         let mut most = 0;
-        let chosen: Vec<usize> = (0..self.vms.len()).filter(|vm| which(&self.vms[*vm].0)).collect();
+        let chosen: Vec<usize> = (0..self.vms.len()).filter(|vm| which(&self.vms[*vm].name)).collect();
         for listener in &chosen {
-            for sender in chosen.iter().filter(|sender| *sender != listener) {
+            for sender in chosen.iter().filter(|sender| *sender != listener && self.vms[**sender].sends) {
                 let copies = self.copies.get(&(*listener, *sender)).and_then(|all| all.get(from..));
                 let copies = copies.unwrap_or_default();
                 let received = copies.iter().filter(|copies| **copies > 0).count() as u64;
-                if self.vms[*listener].1 != self.vms[*sender].1 {
+                if self.vms[*listener].network != self.vms[*sender].network {
                     sum.strange += received;
                     continue;
                 }
@@ -98,7 +106,7 @@ impl Tally {
                 sum.most = sum.most.max(copies.iter().copied().max().unwrap_or(0));
                 if twice > most {
                     most = twice;
-                    let (from, to) = (&self.vms[*sender].0, &self.vms[*listener].0);
+                    let (from, to) = (&self.vms[*sender].name, &self.vms[*listener].name);
                     sum.worst = Some(format!("{to} received duplicates from {from}: {twice}"));
                 }
             }
@@ -117,7 +125,8 @@ mod tests {
 
     /// `a` and `b` of one network, `c` of another.
     fn tally() -> Tally {
-        let vm = |name: &str, network: &str| (name.to_owned(), network.to_owned());
+        let vm =
+            |name: &str, network: &str| Listener { name: name.into(), network: network.into(), sends: true };
         let mut tally = Tally::new(vec![vm("a", "blue"), vm("b", "blue"), vm("c", "red")]);
         for number in 0..4 {
             tally.record_sent(at_ms(number as u64 * 1000));

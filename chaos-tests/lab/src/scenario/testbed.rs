@@ -177,7 +177,7 @@ impl Testbed {
             let missing: Vec<VmSpec> = specs.filter(|spec| self.lab.vm(&spec.name).is_err()).collect();
             self.lab.add_vms(missing)?;
         }
-        Ok(())
+        self.lab.silence_half_of_the_vms()
     }
 
     fn apply_host_verb(&mut self, verb: HostVerb, host: HostName) -> Result<()> {

@@ -1,4 +1,4 @@
-//! Measures how long a host's failure, a VM's migration and a conversion interrupt traffic.
+//! Measures how long a host's failure and a conversion interrupt traffic.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use asterism_lab::{
     probe::{ProbePlan, ProbeReport},
 };
 
-use super::{HOSTS, SHAPES, TIMEOUT, build_lab, create_both, samples::Samples, vm_name, wait_until_verified};
+use super::{HOSTS, SHAPES, TIMEOUT, build_lab, create_both, samples::Samples, wait_until_verified};
 
 pub(super) const PROBE_INTERVAL: Duration = Duration::from_millis(10);
 /// Loss-free time after which a network counts as recovered.
@@ -19,9 +19,6 @@ pub(crate) fn measure(rounds: u16) -> Result<String> {
     create_both(&mut lab)?;
     SHAPES.iter().try_for_each(|network| lab.pin_neighbours(network))?;
     let mut samples = Samples::default();
-    for _ in 0..rounds {
-        migrate(&mut lab, &mut samples)?;
-    }
     for resilience in ["single", "dual"] {
         lab.ctl(&format!("network update stars --resilience {resilience} --wait verified"))?;
         for _ in 0..rounds {
@@ -32,19 +29,6 @@ pub(crate) fn measure(rounds: u16) -> Result<String> {
         kill_root(&mut lab, &mut samples)?;
     }
     Ok(samples.ranges(&format!("longest gap of any pair, ms, {rounds} rounds"), &SHAPES))
-}
-
-/// Moves a VM that only answers from a leaf to a leaf of the other pool, and back.
-fn migrate(lab: &mut Lab, samples: &mut Samples) -> Result<()> {
-    let leaves = lab.leaves("stars")?;
-    for shape in SHAPES {
-        let [moving, near, far] = [0, 1, 2].map(|index| vm_name(shape, leaves[index]));
-        let plan = ProbePlan::new().pair(&near, &moving, PROBE_INTERVAL).pair(&far, &moving, PROBE_INTERVAL);
-        let report = probe_during(lab, &plan, |lab| lab.move_vm(&moving, leaves[3]))?;
-        samples.add("a VM migrates", shape, gap_ms(&report));
-        lab.move_vm(&moving, leaves[0])?;
-    }
-    Ok(())
 }
 
 fn convert(lab: &mut Lab, samples: &mut Samples, resilience: &str) -> Result<()> {

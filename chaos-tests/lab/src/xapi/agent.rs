@@ -93,6 +93,28 @@ impl LabAgent {
     fn vsctl(&self, host: &AgentHost, line: &str) -> Result<String, AgentError> {
         self.handle(host)?.vsctl(line).map_err(|error| AgentError(error.chain()))
     }
+
+    fn with_nic(
+        &self,
+        host: &AgentHost,
+        vif: &VifPort,
+        change: impl FnOnce(&Nic, &Netns) -> Result<()>,
+    ) -> Result<(), AgentError> {
+        let nic = self.nics().get(&vif.mac).cloned();
+        let nic =
+            nic.ok_or_else(|| AgentError(format!("no VM of the laboratory has the MAC {}", vif.mac)))?;
+        change(&nic, &self.handle(host)?.netns).map_err(|error| AgentError(error.chain()))
+    }
+
+    fn add_port(&self, host: &AgentHost, vif: &VifPort) -> Result<(), AgentError> {
+        let VifPort { name, bridge, vif_uuid, vm_uuid, network_uuid, mac, mtu: _ } = vif;
+        let line = format!(
+            "--may-exist add-port {bridge} {name} -- set Interface {name} external_ids:xs-vif-uuid={vif_uuid} \
+             external_ids:xs-vm-uuid={vm_uuid} external_ids:xs-network-uuid={network_uuid} \
+             external_ids:attached-mac=\"{mac}\""
+        );
+        self.vsctl(host, &line).map(drop)
+    }
 }
 
 impl HostHandle {
@@ -181,22 +203,19 @@ impl HostAgent for LabAgent {
         self.vsctl(host, &format!("--if-exists del-br {bridge}")).map(drop)
     }
 
+    fn vif_receive(&self, host: &AgentHost, vif: &VifPort) -> Result<(), AgentError> {
+        self.with_nic(host, vif, |nic, netns| nic.add_port(netns, &vif.name, false))?;
+        self.add_port(host, vif)
+    }
+
     fn vif_up(&self, host: &AgentHost, vif: &VifPort) -> Result<(), AgentError> {
-        let VifPort { name, bridge, vif_uuid, vm_uuid, network_uuid, mac, mtu: _ } = vif;
-        let nic = self.nics().get(mac).cloned();
-        let nic = nic.ok_or_else(|| AgentError(format!("no VM of the laboratory has the MAC {mac}")))?;
-        // In a live migration, the VM switches hosts at this point.
-        nic.move_to(&self.handle(host)?.netns, name).map_err(|error| AgentError(error.chain()))?;
-        let line = format!(
-            "--may-exist add-port {bridge} {name} -- set Interface {name} external_ids:xs-vif-uuid={vif_uuid} \
-             external_ids:xs-vm-uuid={vm_uuid} external_ids:xs-network-uuid={network_uuid} \
-             external_ids:attached-mac=\"{mac}\""
-        );
-        self.vsctl(host, &line).map(drop)
+        self.with_nic(host, vif, |nic, netns| nic.connect(netns, &vif.name))?;
+        self.add_port(host, vif)
     }
 
     fn vif_down(&self, host: &AgentHost, vif: &VifPort) -> Result<(), AgentError> {
-        self.vsctl(host, &format!("--if-exists del-port {}", vif.name)).map(drop)
+        self.vsctl(host, &format!("--if-exists del-port {}", vif.name))?;
+        self.with_nic(host, vif, |nic, netns| nic.remove_port(netns, &vif.name))
     }
 
     fn sdn_authority(&self, host: &AgentHost, pem: Option<&str>) -> Result<(), AgentError> {

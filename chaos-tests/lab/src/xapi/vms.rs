@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use asterism_model::{NetworkId, target::bridge_name};
-use asterism_xapi_sim::{Database, Failure, Value};
+use asterism_xapi_sim::{Arrival, Database, Failure, Value};
 
 use super::XapiPool;
 use crate::{
@@ -51,30 +51,46 @@ impl XapiPool {
         })
     }
 
-    /// Moves a running VM within the pool.
-    ///
-    /// # Errors
-    /// When the network does not reach the host within 60 s, or the move fails.
-    pub(crate) fn migrate_vm(&self, vm: &Vm, to: HostName) -> Result<()> {
-        self.wait_for_network(vm, to)?;
-        let moved = self.simulator.migrate_vm(vm.name(), &to.host_name());
-        moved.map_err(|failure| failed(vm, "moving", failure))
-    }
-
-    /// Moves a VM to another pool, with a network there for each of its interfaces, all by uuid.
+    /// Gives a migrating VM a waiting port. A VM of another XAPI pool brings its records along, with the
+    /// `networks` for its VIFs, all by uuid. By default, they keep the network of the VM's bridge.
     ///
     /// # Errors
     /// The error from XAPI.
-    pub(crate) fn send_vm(
+    pub(crate) fn receive_vm(
         &self,
         vm: &Vm,
-        to: &Self,
         host: HostName,
-        networks: &BTreeMap<String, String>,
-    ) -> Result<()> {
-        to.agent.learn_nic(vm.nic());
-        let sent = self.simulator.send_vm(vm.name(), &to.simulator, &host.host_name(), networks);
-        sent.map_err(|failure| failed(vm, "migrating", failure))
+        source: Option<&Self>,
+        networks: Option<BTreeMap<String, String>>,
+    ) -> Result<Arrival> {
+        let network = self.wait_for_network(vm, host)?;
+        self.agent.learn_nic(vm.nic());
+        if let Some(source) = source.filter(|_| !self.has_vm(vm.name())) {
+            let networks = networks.unwrap_or_else(|| {
+                let (here, there) = (self.simulator.database(), source.simulator.database());
+                let uuid = here.text("network", &network, "uuid");
+                there.rows("VIF").map(|(_, vif)| (vif.text("uuid").to_owned(), uuid.to_owned())).collect()
+            });
+            let sent = source.simulator.send_records(vm.name(), &self.simulator, &networks);
+            sent.map_err(|failure| failed(vm, "migrating", failure))?;
+        } else {
+            self.register(vm, &network);
+        }
+        let received = self.simulator.receive_vm(vm.name(), &host.host_name());
+        received.map_err(|failure| failed(vm, "migrating", failure))
+    }
+
+    /// Ends a migration in the pool's records. The pool forgets a VM that does not stay.
+    pub(crate) fn end_migration(&self, name: &str, stays: bool) {
+        match (self.has_vm(name), stays) {
+            (true, true) => self.simulator.end_migration(name),
+            (true, false) => self.simulator.destroy_vm(name),
+            (false, _) => {}
+        }
+    }
+
+    fn has_vm(&self, name: &str) -> bool {
+        self.simulator.database().find_by_name("VM", name).is_some()
     }
 
     /// Waits until the pool has the VM's network, with a PIF on the host, and returns the network's
@@ -82,7 +98,7 @@ impl XapiPool {
     ///
     /// # Errors
     /// After a timeout of 60 s.
-    pub(crate) fn wait_for_network(&self, vm: &Vm, host: HostName) -> Result<String> {
+    fn wait_for_network(&self, vm: &Vm, host: HostName) -> Result<String> {
         until(format!("the network of {} on {host}", vm.name()), BRIDGE_DEADLINE, || {
             self.find_network(vm, host)
         })
@@ -106,7 +122,7 @@ impl XapiPool {
     /// Ensures that the pool has a record of the VM with a VIF in this network. The VIF of a copy gets a new
     /// MAC from XAPI, so it is reset to the NIC's MAC.
     fn register(&self, vm: &Vm, network: &str) {
-        if self.simulator.database().find_by_name("VM", vm.name()).is_none() {
+        if !self.has_vm(vm.name()) {
             self.simulator.create_vm(vm.name(), &[]);
         }
         let record = self.simulator.vm(vm.name());

@@ -84,7 +84,7 @@ fn a_survivor_of_three_is_recovered_and_the_old_leader_that_wakes_up_leaves_the_
         lab.controller_mut(survivor)?.recover(true)?;
         lab.controller_mut(survivor)?.start()?;
         wait_for_timeline(&lab)?;
-        before.assert_untouched(&lab)?;
+        before.assert_no_row_changed(&lab)?;
 
         let recovered = Before::look(&lab)?;
         // The two lost controllers are a majority of the old members, so they elect a leader.

@@ -24,6 +24,7 @@ mod leftovers;
 mod losses;
 mod members;
 mod mesh;
+mod migrations;
 mod moves;
 mod mtu;
 mod neighbours;

@@ -229,7 +229,9 @@ fn migrate(site: &mut Site) -> Result<()> {
         site.step("a VM migrates within its pool", of(&name), |site| site.lab.move_vm(&name, to))?;
     }
     for to in [there, here] {
-        site.step("a VM migrates to the other pool", of(&name), |site| site.lab.migrate_vm(&name, to))?;
+        site.step("a VM migrates to the other pool", of(&name), |site| {
+            site.lab.migrate_by_vif_map(&name, to)
+        })?;
     }
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use asterism_lab::{Defect, HostName, Lab, LabError, Result, Underlay, probe::ProbePlan, wait};
+use asterism_lab::{Defect, HostName, Lab, Result, Underlay, probe::ProbePlan, wait};
 
 use super::stage::{self, PATIENCE, TICK, end_to_end, wait_for_output};
 
@@ -17,8 +17,10 @@ fn route_around(lab: &mut Lab, [from, to]: [&str; 2], defect: Defect, promise: D
     let since = control.mark();
     let took = probe.wait_until_calm(probe.mark(), Duration::from_secs(3), PATIENCE * 2, |_| true)?;
     assert_ne!(lab.root("blue")?, CENTER);
-    let late = LabError::Loss { what: format!("a center that {defect} was used for {took:?}") };
-    control.excuse_if_busy(since, if took <= promise { Ok(()) } else { Err(late) })
+    if took > promise {
+        return Err(control.failure(since, format!("a center that {defect} was used for {took:?}")));
+    }
+    Ok(())
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use asterism_lab::{LabError, LinkQuality, Links, Underlay, wait};
+use asterism_lab::{LinkQuality, Links, Underlay, wait};
 
 use super::stage::{self, CALM, PATIENCE, end_to_end};
 
@@ -22,7 +22,7 @@ fn a_site_that_leaves_and_a_saturated_link_move_no_center() {
         let (before, start) = (lab.reactions_in_pools()?, probe.mark());
         let recover = || {
             probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
-            probe.excuse_if_busy(start, stage::wait_until_verified(&lab))
+            stage::wait_until_verified(&lab)
         };
 
         lab.cut_links(Links::of(2))?;
@@ -42,7 +42,7 @@ fn a_site_that_leaves_and_a_saturated_link_move_no_center() {
         if after != before {
             // A switch without CPU time loses its tunnels inside the pool too.
             let what = format!("the leader reacted inside a pool: {before:?} became {after:?}");
-            return probe.excuse_if_busy(start, Err(LabError::Loss { what }));
+            return Err(probe.failure(start, what));
         }
         stage::assert_no_outage(&probe, start, |flow| lab.pool_of(flow).is_some())
     });

@@ -139,8 +139,9 @@ pub(crate) fn interval() -> Duration {
     if is_exclusive() { TICK } else { OUTAGE / 5 }
 }
 
-/// Probes all pairs, and waits until all answer.
+/// Lets half of the VMs only answer, probes all pairs, and waits until all answer.
 pub(crate) fn probe(lab: &Lab) -> Result<Probe> {
+    lab.silence_half_of_the_vms()?;
     let plan = if is_exclusive() { ProbePlan::new() } else { ProbePlan::new().batched() };
     let probe = lab.probe(&plan.with_control().all_pairs(lab.vms(), interval()))?;
     probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
@@ -172,23 +173,23 @@ impl Before {
         self.assert_fences_kept(lab)
     }
 
-    /// Asserts that only fences were written, and that no fence decreased. Writes that leave the
-    /// configuration as it was are a [`LabError::Loss`]: the leader must flush ports after lost BFD packets.
-    pub(crate) fn assert_untouched(&self, lab: &Lab) -> Result<()> {
-        let (diffs, writes) = (lab.rows_changed_since(&self.rows)?, lab.writes_since(&self.journals)?);
+    /// Asserts that no row changed, and that no fence decreased.
+    pub(crate) fn assert_no_row_changed(&self, lab: &Lab) -> Result<()> {
+        let diffs = lab.rows_changed_since(&self.rows)?;
         assert!(diffs.is_empty(), "{diffs:?}");
-        self.assert_fences_kept(lab)?;
-        if writes.is_empty() {
-            return Ok(());
-        }
-        Err(LabError::Loss { what: format!("unexpected writes: {writes:?}") })
+        self.assert_fences_kept(lab)
     }
 
-    /// Both [`Self::assert_untouched`] and [`assert_nothing_lost`]. Neither's excuse hides the other's
-    /// failure.
+    /// Asserts that no probe was lost, and that hosts got only fences and the flushes of new leaders. A busy
+    /// machine excuses other flushes, which the leader needs after lost BFD packets.
     pub(crate) fn assert_undisturbed(&self, lab: &Lab, probe: &Probe, since: Mark) -> Result<()> {
-        let rows = probe.excuse_if_busy(since, self.assert_untouched(lab));
-        rows.and(assert_nothing_lost(probe, since))
+        let writes = lab.needless_writes_since(&self.journals, PATIENCE)?;
+        self.assert_no_row_changed(lab)?;
+        let losses = assert_nothing_lost(probe, since);
+        if writes.is_empty() || matches!(losses, Err(LabError::Loss { .. })) {
+            return losses;
+        }
+        Err(probe.failure(since, format!("unexpected writes: {writes:?}")))
     }
 
     pub(crate) fn assert_fences_kept(&self, lab: &Lab) -> Result<()> {

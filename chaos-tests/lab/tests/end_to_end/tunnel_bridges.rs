@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use asterism_lab::{Host, Lab, LabError, Result, Underlay, probe::Probe, wait};
+use asterism_lab::{Host, Lab, Result, Underlay, probe::Probe, wait};
 
 use super::stage::{self, CALM, PATIENCE, end_to_end};
 
@@ -21,7 +21,7 @@ pub(super) fn convert(lab: &Lab, probe: &Probe, command: &str) -> Result<()> {
     if !command.starts_with("firewall") || lab.star_centers("blue")? == centers {
         return Ok(());
     }
-    probe.excuse_if_busy(start, Err(LabError::Loss { what: format!("`{command}` caused an election") }))
+    Err(probe.failure(start, format!("`{command}` caused an election")))
 }
 
 /// Waits until each host's bridge has only its `NORMAL` flow, and no host has a row of a firewall.

@@ -119,9 +119,20 @@ fn move_to(call: &Call<'_>, vif: &str) -> Answer {
     void()
 }
 
-/// Creates the port of a VIF on a host, for a domain there; the network's PIF there is plugged first, or its
-/// internal bridge made.
+/// Creates the port of a VIF on a host, for a domain there.
 pub(crate) fn plug(pool: &Pool, vif: &str, host: &str, domain: i64) -> Result<(), Failure> {
+    let (host, port) = prepare(pool, vif, host, domain)?;
+    pool.agent.vif_up(&host, &port).map_err(|error| Failure::internal(error.0))
+}
+
+/// Like [`plug`], for a domain that waits for a migrating VM.
+pub(crate) fn receive(pool: &Pool, vif: &str, host: &str, domain: i64) -> Result<(), Failure> {
+    let (host, port) = prepare(pool, vif, host, domain)?;
+    pool.agent.vif_receive(&host, &port).map_err(|error| Failure::internal(error.0))
+}
+
+/// Plugs the PIF of a VIF's network on a host, or makes its internal bridge.
+fn prepare(pool: &Pool, vif: &str, host: &str, domain: i64) -> Result<(AgentHost, VifPort), Failure> {
     let agent_host = pool.host(host)?;
     let network = pool.read(|database| database.text("VIF", vif, "network").to_owned());
     match pool.read(|database| local_pif(database, &network, host)) {
@@ -132,8 +143,7 @@ pub(crate) fn plug(pool: &Pool, vif: &str, host: &str, domain: i64) -> Result<()
         }
         None => internal_up(pool, &agent_host, &network)?,
     }
-    let port = pool.read(|database| port(database, vif, domain));
-    pool.agent.vif_up(&agent_host, &port).map_err(|error| Failure::internal(error.0))
+    Ok((agent_host, pool.read(|database| port(database, vif, domain))))
 }
 
 /// Removes a VIF's port. An internal bridge is removed with its last port.

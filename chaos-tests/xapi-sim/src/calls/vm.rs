@@ -3,7 +3,7 @@
 use super::{
     Call, constructor,
     pif::check_transports,
-    vif::{local_pif, plug, unplug},
+    vif::{self, local_pif, plug, unplug},
     void,
 };
 use crate::{
@@ -99,7 +99,8 @@ fn check_vif_map(call: &Call<'_>, vm: &str) -> Result<(), Failure> {
     })
 }
 
-/// Within the pool. Simulated pools don't know one another: `Simulator::send_vm` moves a VM between them.
+/// Within the pool. Simulated pools don't know one another: `Simulator::send_records` begins a move between
+/// them.
 fn migrate_send(call: &Call<'_>, vm: &str) -> Answer {
     check_vif_map(call, vm)?;
     let host = call.argument(1).get("host").map(Value::as_text).unwrap_or_default();
@@ -126,15 +127,18 @@ fn run(pool: &Pool, vm: &str, state: &str, host: &str) -> Result<(), Failure> {
     for vif in &vifs {
         plug(pool, vif, host, domain)?;
     }
-    pool.write(|database| {
-        for vif in &vifs {
-            database.set("VIF", vif, "currently_attached", Value::Bool(true));
-        }
-        database.set("VM", vm, "domid", Value::Int(domain));
-        database.set("VM", vm, "power_state", Value::text("Running"));
-        database.set("VM", vm, "resident_on", Value::text(host));
-    });
+    pool.write(|database| begin_domain(database, vm, host, domain));
     Ok(())
+}
+
+/// Marks a VM as running in a domain of a host.
+pub(crate) fn begin_domain(database: &mut Database, vm: &str, host: &str, domain: i64) {
+    for vif in database.texts("VM", vm, "VIFs") {
+        database.set("VIF", &vif, "currently_attached", Value::Bool(true));
+    }
+    database.set("VM", vm, "domid", Value::Int(domain));
+    database.set("VM", vm, "power_state", Value::text("Running"));
+    database.set("VM", vm, "resident_on", Value::text(host));
 }
 
 /// Stops a VM, which runs or is suspended.
@@ -165,31 +169,39 @@ fn suspend(pool: &Pool, vm: &str) -> Result<(), Failure> {
 
 /// Moves a running VM: its ports are at both hosts for a while, and `resident_on` changes near the end.
 pub(crate) fn migrate(pool: &Pool, vm: &str, host: &str) -> Result<(), Failure> {
-    pool.read(|database| {
-        check_state(database, vm, "Running")?;
-        check_tunnels(database, vm)?;
-        check_networks(database, vm, host)
-    })?;
+    pool.read(|database| check_state(database, vm, "Running"))?;
     let (source, old_domain) = running_on(pool, vm);
-    let (vifs, domain) = (pool.read(|database| database.texts("VM", vm, "VIFs")), pool.next_domain());
-    pool.write(|database| {
-        let task = database.ids().reference();
-        database.set("VM", vm, "current_operations", Value::map([(task, "pool_migrate")]));
-    });
+    let (vifs, domain) = (pool.read(|database| database.texts("VM", vm, "VIFs")), receive(pool, vm, host)?);
     let moved = vifs.iter().try_for_each(|vif| plug(pool, vif, host, domain));
     if moved.is_ok() {
-        pool.write(|database| {
-            database.set("VM", vm, "domid", Value::Int(domain));
-            database.set("VM", vm, "resident_on", Value::text(host));
-        });
+        pool.write(|database| begin_domain(database, vm, host, domain));
         for vif in &vifs {
             if let Err(failure) = unplug(pool, vif, &source, old_domain) {
                 tracing::warn!(%failure, "a port stays at the source of a migration");
             }
         }
     }
-    pool.write(|database| database.set("VM", vm, "current_operations", Value::map([("", ""); 0])));
+    end_migration(pool, vm);
     moved
+}
+
+/// Begins a migration: a new domain on the host gets waiting ports. Returns that domain.
+pub(crate) fn receive(pool: &Pool, vm: &str, host: &str) -> Result<i64, Failure> {
+    pool.read(|database| {
+        check_tunnels(database, vm)?;
+        check_networks(database, vm, host)
+    })?;
+    let (vifs, domain) = (pool.read(|database| database.texts("VM", vm, "VIFs")), pool.next_domain());
+    pool.write(|database| {
+        let task = database.ids().reference();
+        database.set("VM", vm, "current_operations", Value::map([(task, "pool_migrate")]));
+    });
+    let received = vifs.iter().try_for_each(|vif| vif::receive(pool, vif, host, domain));
+    received.map(|()| domain).inspect_err(|_| end_migration(pool, vm))
+}
+
+pub(crate) fn end_migration(pool: &Pool, vm: &str) {
+    pool.write(|database| database.set("VM", vm, "current_operations", Value::map([("", ""); 0])));
 }
 
 /// Marks a VM as halted, as after the failure of its host.

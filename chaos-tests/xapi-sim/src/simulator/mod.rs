@@ -24,6 +24,7 @@ use std::{
 };
 
 pub use exports::{ExportedVm, ImportOptions};
+pub use migration::Arrival;
 pub use spec::{Binder, HostSpec, Identity, InterfaceSpec, Listen, PoolSpec, StartError};
 
 use crate::{

@@ -56,10 +56,15 @@ impl Simulator {
         });
     }
 
-    /// Deletes a VM and its VIFs in any power state.
+    /// Deletes a VM with its snapshots and VIFs in any power state.
     pub fn destroy_vm(&self, name: &str) {
         let vm = self.vm(name);
-        self.edit(|database| vm::remove(database, &vm));
+        self.edit(|database| {
+            for snapshot in database.texts("VM", &vm, "snapshots") {
+                vm::remove(database, &snapshot);
+            }
+            vm::remove(database, &vm);
+        });
     }
 
     /// Starts a VM on a host.

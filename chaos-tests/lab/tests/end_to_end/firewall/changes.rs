@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use asterism_lab::probe::FORBIDDEN_PORT;
-use asterism_lab::{Lab, LabError, LinkQuality, Links, controller_address, wait};
+use asterism_lab::{Lab, LinkQuality, Links, controller_address, wait};
 
 use super::{BRIDGE, FORBIDDEN, Guarded, SSH};
 use crate::end_to_end::mesh::wait_for;
@@ -92,7 +92,7 @@ fn each_change_by_hand_is_repaired() {
             let what = format!("unfiltered for {unfiltered:?} after `{command}`");
             eprintln!("{what}");
             if unfiltered.as_secs() >= limit_s {
-                return guarded.allowed.excuse_if_busy(since, Err(LabError::Loss { what }));
+                return Err(guarded.allowed.failure(since, what));
             }
             let host = guarded.lab.host(guarded.home)?;
             wait_for("the flow is gone", || Ok(!host.ofctl("dump-flows", BRIDGE, "")?.contains("NORMAL")))?;

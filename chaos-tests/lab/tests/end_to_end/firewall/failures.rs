@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use asterism_lab::probe::FAILOVER;
-use asterism_lab::{LabError, Result, wait};
+use asterism_lab::{Result, wait};
 
 use super::{FORBIDDEN, Guarded, REFUSED, SQL};
 use crate::end_to_end::stage::{self, CALM, PATIENCE, end_to_end};
@@ -100,7 +100,7 @@ fn under_a_leader_open_leaks_only_for_a_moment_within_a_restarted_switch() {
         let what = format!("unfiltered for {unfiltered:?}");
         eprintln!("{what}");
         if unfiltered >= REFILL {
-            return guarded.allowed.excuse_if_busy(since, Err(LabError::Loss { what }));
+            return Err(guarded.allowed.failure(since, what));
         }
         guarded.check()
     });

@@ -4,6 +4,7 @@ mod changes;
 mod failures;
 mod guests;
 mod migration;
+mod waiting_port;
 mod xapi;
 
 use std::collections::BTreeSet;

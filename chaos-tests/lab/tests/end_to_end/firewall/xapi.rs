@@ -64,7 +64,7 @@ fn rules_follow_tags_and_a_migration_to_another_pool() {
 
         set_tag(&guarded.lab, "db", "db")?;
         guarded.change("group blue db tag:db")?;
-        migration::keep_connections(&mut guarded, HostName::new(2, 2), Lab::migrate_vm)?;
+        migration::keep_connections(&mut guarded, HostName::new(2, 2), Lab::migrate_by_vif_map)?;
 
         guarded.lab.xapi(1)?.simulator().stop_toolstack("h1");
         wait_for("a rule with old tags is not verified", || {

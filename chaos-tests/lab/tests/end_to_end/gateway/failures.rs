@@ -130,14 +130,13 @@ fn exclusive_idle_vms_are_reached_after_a_frozen_root_resumes() {
         stage::add_vms(&mut lab, BLUE, &[behind])?;
         lab.pin_neighbours(BLUE)?;
         let [root, standby, leaf] = settle(&lab, &lab.probe(&plan(&lab))?)?;
-        let control = lab.probe(&ProbePlan::new().with_control().pair(OFFICE, &vm_on(standby), TICK))?;
-        let mark = control.mark();
+        let probe = lab.probe(&ProbePlan::new().pair(OFFICE, &vm_on(standby), TICK))?;
         lab.freeze(root, Daemons::Both)?;
         wait::pause(CALM);
         lab.thaw(root)?;
-        settle(&lab, &control)?;
+        settle(&lab, &probe)?;
         let is_reached = |host| lab.wait_for_ping(OFFICE, &vm_on(host), 10 * CALM);
-        control.excuse_if_busy(mark, [root, leaf, FAR, behind].into_iter().try_for_each(is_reached))
+        [root, leaf, FAR, behind].into_iter().try_for_each(is_reached)
     });
 }
 

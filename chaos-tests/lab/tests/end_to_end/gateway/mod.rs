@@ -6,6 +6,7 @@ mod binding;
 mod closing;
 mod failures;
 mod firewall;
+mod migrations;
 mod operation;
 mod probes;
 mod shared;

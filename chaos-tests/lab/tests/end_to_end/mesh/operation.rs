@@ -100,7 +100,7 @@ fn exclusive_other_pairs_lose_nothing_when_a_host_is_drained_frozen_killed_or_re
 
 /// Without the controllers' help, the switches would keep the old location for five minutes.
 #[test]
-fn a_vm_that_moves_without_an_announcement_is_reached_again() {
+fn a_vm_of_a_dead_host_is_reached_on_another_without_an_announcement() {
     end_to_end!(|| {
         let mut lab = stage::cluster(2, 2)?;
         create(&mut lab, "--shape mesh")?;
@@ -109,13 +109,10 @@ fn a_vm_that_moves_without_an_announcement_is_reached_again() {
         let probe = lab.probe(&ProbePlan::new().pair(&vm_on(FIRST), &silent, TICK))?;
         let wait_for_answers = || probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true).map(drop);
         wait_for_answers()?;
-        lab.move_vm_silently(&silent, SECOND)?;
-        wait_for_answers()?;
-
         // A dead host can't report that the VM has left.
-        lab.kill_host(SECOND)?;
-        wait_until_dead(&lab, SECOND)?;
-        lab.move_vm_silently(&silent, THIRD)?;
+        lab.kill_host(LAST)?;
+        wait_until_dead(&lab, LAST)?;
+        lab.migrate(&silent, THIRD, asterism_lab::Migration::UNANNOUNCED)?;
         wait_for_answers()
     });
 }

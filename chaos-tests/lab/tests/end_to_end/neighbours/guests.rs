@@ -1,6 +1,6 @@
 //! No frame of a guest counts as BFD of a tunnel.
 
-use asterism_lab::{Cidr, HostName, Lab, LabError, OFFICE, Result, Tool, Underlay, wait};
+use asterism_lab::{Cidr, HostName, Lab, OFFICE, Result, Tool, Underlay, wait};
 
 use crate::end_to_end::stage::{self, CALM, PATIENCE, end_to_end};
 
@@ -111,8 +111,9 @@ fn running_tunnels_get_the_secret_address_without_a_flap() {
         wait::pause(CALM);
 
         let after = flaps(&lab)?;
-        let what = format!("BFD has flapped: {before:?}, then {after:?}");
-        probe.excuse_if_busy(since, if after == before { Ok(()) } else { Err(LabError::Loss { what }) })?;
+        if after != before {
+            return Err(probe.failure(since, format!("BFD has flapped: {before:?}, then {after:?}")));
+        }
         stage::assert_no_outage(&probe, since, |_| true)
     });
 }

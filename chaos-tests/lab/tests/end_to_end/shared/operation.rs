@@ -3,7 +3,7 @@
 use std::{thread, time::Duration};
 
 use asterism_lab::probe::{FAILOVER, ProbePlan};
-use asterism_lab::{HostName, Lab, LabError, Result, VmSpec};
+use asterism_lab::{HostName, Lab, Result, VmSpec};
 
 use super::{NETWORKS, create, create_both, trunk_of, vm_on};
 use crate::end_to_end::mesh::wait_for;
@@ -33,11 +33,10 @@ fn six_networks_fail_over_without_a_controller_and_cause_one_event() {
 
         lab.controller_mut(1)?.start()?;
         wait_for("the center is replaced", || Ok(lab.root("n1")? != center && lab.root("n6")? != center))?;
-        let verdict = match &lab.reactions_in_pools()?.centers[earlier..] {
+        match &lab.reactions_in_pools()?.centers[earlier..] {
             [event] if event.contains("n1 and 5 other networks") => Ok(()),
-            events => Err(LabError::Loss { what: format!("expected one election for all: {events:?}") }),
-        };
-        probe.excuse_if_busy(since, verdict)
+            events => Err(probe.failure(since, format!("expected one election for all: {events:?}"))),
+        }
     });
 }
 
@@ -69,7 +68,7 @@ fn each_encapsulation_and_shape_carries_exactly_the_mtu_of_its_networks() {
 }
 
 #[test]
-fn a_vm_that_only_answers_is_found_after_each_migration() {
+fn a_vm_is_found_on_a_bridge_that_had_learned_it_on_its_link() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
         create_both(&mut lab)?;
@@ -81,26 +80,13 @@ fn a_vm_that_only_answers_is_found_after_each_migration() {
         // A stale address would stay for 300 s.
         let wait_until_found = || probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true).map(drop);
         wait_until_found()?;
-        for host in [1, 0, 2] {
-            eprintln!("in stars, the VM moves to {}", hosts[host]);
-            lab.move_vm(&moving, hosts[host])?;
-            wait_until_found()?;
-        }
-        // Only a mesh finds a VM whose announcement is lost.
-        lab.ctl("network update blue --shape mesh --yes --wait verified")?;
-        wait_until_found()?;
-        for host in [1, 0, 2] {
-            eprintln!("in the mesh, the VM moves to {}", hosts[host]);
-            lab.move_vm_silently(&moving, hosts[host])?;
-            wait_until_found()?;
-        }
         // Its next bridge learns it on the link, and has no VM until the flushes are over.
         lab.unplug_vms(hosts[1])?;
         lab.vm(&moving)?.announce()?;
         wait_until_found()?;
         lab.unplug_vms(hosts[2])?;
         thread::sleep(ALL_FLUSHES);
-        lab.move_vm_silently(&moving, hosts[1])?;
+        lab.migrate(&moving, hosts[1], asterism_lab::Migration::UNANNOUNCED)?;
         wait_until_found()
     });
 }

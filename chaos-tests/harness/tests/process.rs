@@ -51,6 +51,29 @@ fn a_gateway_leaves_a_blocked_port_and_does_not_follow_a_new_tag() {
     });
 }
 
+/// With this seed, the networks prefer a host, and VMs of the main network may migrate between the pools.
+#[test]
+fn migrated_vms_are_found_with_and_without_a_leader() {
+    end_to_end!(|| {
+        let faults = [
+            (0, 500, "migrate", 1),
+            (4_000, 500, "host-empty", 1),
+            (9_000, 1_000, "migrate", 2),
+            (9_500, 3_000, "kill-all", 1),
+        ];
+        let plan = faults.into_iter().enumerate().map(|(place, (at_ms, lasts_ms, fault, seed))| Planned {
+            place,
+            at_ms,
+            lasts_ms,
+            fault: fault.into(),
+            seed,
+        });
+        let faults = Some(["migrate", "host-empty", "kill-all"].map(String::from).into());
+        let options = Options { seed: 4, duration_s: 14, faults, hosts: 2, ..Options::default() };
+        run_and_check("migrations", &options, Some(plan.collect())).map(drop)
+    });
+}
+
 /// Without a XAPI pool the firewall fails closed, and with this seed each host has VMs behind it.
 #[test]
 fn a_closed_firewall_lets_nothing_pass_while_hosts_return_without_a_leader() {

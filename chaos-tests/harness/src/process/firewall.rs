@@ -49,6 +49,8 @@ pub(super) fn prepare(lab: &mut Lab, options: &Options) -> Result<()> {
         VmSpec { name: denied_beside(vm), cidr, ..vm.spec().clone() }
     }));
     lab.add_vms(denied)?;
+    // The denied VMs need ARP entries for the VMs that only answer.
+    lab.silence_half_of_the_vms()?;
     let office = lab.office().map(|machine| format!("{}/32", machine.address()));
     let known = Vec::from_iter(allowed_vms(lab, network).map(|vm| lab.selector(vm)).chain(office)).join(" ");
     let fail = if fails_open(options) { "open" } else { "closed" };
@@ -68,15 +70,19 @@ pub(super) fn prepare(lab: &mut Lab, options: &Options) -> Result<()> {
 pub(super) fn enforce(lab: &Lab, options: &Options) -> Result<(LeakProbe, Instant)> {
     let (network, began) = (network(options), Instant::now());
     let vms = Vec::from_iter(allowed_vms(lab, network));
-    let mut pairs = Vec::from_iter(vms.windows(2).map(|pair| (pair[0], pair[1])));
+    let from_caller =
+        |pair: &[_]| if Vm::only_answers(pair[0]) { (pair[1], pair[0]) } else { (pair[0], pair[1]) };
+    let mut pairs = Vec::from_iter(vms.windows(2).map(from_caller));
     for vm in vms {
         pairs.push((lab.vm(&denied_beside(vm))?, vm));
     }
     let probe = LeakProbe::start(&pairs, FORBIDDEN_INTERVAL)?;
     wait::until("all forbidden probes pass the audit", TIMEOUT, || {
         let leaks = probe.since(began);
-        let silent = pairs.iter().find(|(from, _)| leaks.iter().all(|leak| leak.from != from.name()));
-        silent.map_or(Ok(()), |(from, _)| Err(format!("none from {}", from.name())))
+        let silent = pairs
+            .iter()
+            .find(|(from, to)| leaks.iter().all(|leak| leak.from != from.name() || leak.to != to.name()));
+        silent.map_or(Ok(()), |(from, to)| Err(format!("none from {} to {}", from.name(), to.name())))
     })?;
     lab.ctl(&format!("firewall set {network} --mode enforce --yes --wait verified"))?;
     lab.wait_for_revalidation()?;

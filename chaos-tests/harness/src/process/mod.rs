@@ -37,7 +37,7 @@ use asterism_lab::{
 
 pub use breakage::Breakage;
 pub use options::Options;
-pub use oracle::{AlarmEvent, Effect, Fault, Timeline, Verdict};
+pub use oracle::{AlarmEvent, Crossing, CrossingCause, Effect, Fault, MigrationRecord, Timeline, Verdict};
 pub use plan::Planned;
 pub use record::{Call, CallOutcome, RoleSpan, Violation};
 pub use run_report::{FaultRecord, Outcome, Promise, RunReport, Silence, Waited};
@@ -84,7 +84,7 @@ fn execute(
     let able = able(world, options, print);
     let plan = plan.unwrap_or_else(|| plan::plan(options, &able));
     let record = Arc::clone(&world.record);
-    let site = setup::site(&world.lab);
+    let site = setup::site(&world.lab, options);
     let is_stale = options.broken == Some(Breakage::StaleReads);
     let stale = if is_stale { world.free_controllers() } else { Vec::new() };
     let mut traffic = Traffic::start(&world.client_pool, &record, site, options.seed, stale)?;

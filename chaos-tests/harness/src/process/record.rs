@@ -10,7 +10,7 @@ use std::{
 use asterism_api::v1;
 use serde::{Deserialize, Serialize};
 
-use super::{AlarmEvent, Effect, Fault, Verdict};
+use super::{AlarmEvent, Effect, Fault, Verdict, traffic::Roles};
 use crate::history::{History, Moment, Names, Register};
 
 /// A failed check.
@@ -73,6 +73,7 @@ pub(super) struct Seen {
     /// A fault that still lasts ends at `u64::MAX`.
     faults: Vec<Fault>,
     pub sightings: Vec<RoleSpan>,
+    pub roles: Roles,
     pub verdicts: Vec<Verdict>,
     pub violations: Vec<Violation>,
     /// The text of each event, by position.
@@ -97,6 +98,7 @@ impl Record {
             calls: Vec::new(),
             faults: Vec::new(),
             sightings: Vec::new(),
+            roles: Roles::default(),
             verdicts: Vec::new(),
             violations: Vec::new(),
             events: BTreeMap::new(),

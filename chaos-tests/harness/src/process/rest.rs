@@ -3,7 +3,10 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use asterism_api::v1::{self, Consistency, GetClusterStatusRequest, SaveSnapshotRequest, replica};
+use asterism_api::v1::{
+    self, Consistency, ExplainRequest, GetClusterStatusRequest, GetTopologyRequest, SaveSnapshotRequest,
+    replica,
+};
 use asterism_lab::{HostName, Result, probe::Probe, scenario::Broadcasters, wait};
 use asterism_model::{NetworkState, backup::Backup, trunk::tag_of};
 use asterism_planner::Targets;
@@ -37,19 +40,31 @@ pub(super) fn reach(world: &mut World, probe: &Probe, broadcasters: &Broadcaster
         looked
     });
     world.record.judge("heals", whole.map_err(|error| error.chain()));
+    let back =
+        wait::until_every("preferred hosts are centers", TIMEOUT, POLL_INTERVAL, || has_failed_back(world));
+    world.record.judge("failback", back.map_err(|error| error.chain()));
     let calm = probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, |_| true);
     world.record.judge("all pairs", calm.map(drop).map_err(|error| error.chain()));
     let steered = wait::until_every("no host takes a detour", TIMEOUT, POLL_INTERVAL, || is_steered(world));
     world.record.judge("stars", steered.map_err(|error| error.chain()));
-    let mut first_at_rest = 0;
+    let (mut first_at_rest, mut targets) = (0, Ok(()));
     let quiet = wait::until_every("no more writes occur", TIMEOUT, POLL_INTERVAL, || {
         first_at_rest = broadcasters.tally().calls();
-        is_quiet(world)
+        let before = world.lab.journals()?;
+        wait::pause(QUIET);
+        // A host that was sick may fail back at any time, so the targets count only if nothing was written.
+        targets = has_targets(world);
+        let writes = world.lab.writes_since(&before)?;
+        match writes.first() {
+            None => Ok(()),
+            Some((host, entry)) => {
+                Err(format!("{} writes in {QUIET:?}, as to {host}: {entry}", writes.len()))
+            }
+        }
     });
     let duplicates = broadcasters.tally().since(first_at_rest, |_| true).worst;
     world.record.judge("frames once", duplicates.map_or(Ok(()), |worst| Err(format!("at rest, {worst}"))));
     world.record.judge("rests", quiet.map_err(|error| error.chain()));
-    let targets = has_targets(world);
     world.record.judge("targets", targets);
     Ok(waited)
 }
@@ -127,14 +142,25 @@ fn is_verified(world: &World) -> Result<(), String> {
     Err(format!("asterctl verify ends with {}: {} {}", verified.code(), verified.stdout, verified.stderr))
 }
 
-fn is_quiet(world: &World) -> Result<(), String> {
-    let before = world.lab.journals()?;
-    wait::pause(QUIET);
-    let writes = world.lab.writes_since(&before)?;
-    match writes.first() {
-        None => Ok(()),
-        Some((host, entry)) => Err(format!("{} writes in {QUIET:?}, as to {host}: {entry}", writes.len())),
+/// Each preferred host is center, unless the leader says that it has lost packets or BFD lately.
+fn has_failed_back(world: &World) -> Result<(), String> {
+    let consistency = Consistency::Linearizable.into();
+    for topology in world.query(GetTopologyRequest { consistency, network: None }, ANSWER)?.topologies {
+        for star in topology.stars {
+            let (Some(preferred), Some(center)) = (star.preferred_host, star.center) else { continue };
+            if preferred == center.holder && star.drain.is_none() {
+                continue;
+            }
+            let subject = Some(v1::explain_request::Subject::Network(topology.network.clone()));
+            let told =
+                format!("{:?}", world.query(ExplainRequest { consistency, subject }, ANSWER)?.findings);
+            let is_reason = |why: &&str| told.contains(&format!("{preferred} is not used: {why}"));
+            if !["recovering", "passed over while its BFD is slowed"].iter().any(is_reason) {
+                return Err(format!("{preferred} has not become center of {}: {told}", topology.network));
+            }
+        }
     }
+    Ok(())
 }
 
 fn read_state(world: &World) -> Result<NetworkState, String> {

@@ -67,7 +67,8 @@ impl<'a> Scheduler<'a> {
                 wait::pause(TICK);
             }
         }
-        for active in std::mem::take(&mut self.active) {
+        while !self.active.is_empty() {
+            let active = self.active.remove(0);
             self.heal(world, active)?;
         }
         world.enable_hosts()
@@ -109,7 +110,13 @@ impl<'a> Scheduler<'a> {
         Ok(())
     }
 
-    fn heal(&mut self, world: &mut World, active: Active) -> Result<()> {
+    /// Takes the fault's next step, or else repairs it.
+    fn heal(&mut self, world: &mut World, mut active: Active) -> Result<()> {
+        if let Some((step, wait_ms)) = active.installed.steps.pop_front() {
+            step(world)?;
+            self.active.push(Active { heal_at_ms: world.record.now_ms() + wait_ms, ..active });
+            return Ok(());
+        }
         let Installed { controllers, hosts, heal, .. } = active.installed;
         heal(world)?;
         world.release(&controllers, &hosts);
@@ -129,6 +136,7 @@ impl<'a> Scheduler<'a> {
         }
         world.supervise_controllers()?;
         nemesis::await_readmissions(world);
+        nemesis::record_detours(world)?;
         world.plug_vms()
     }
 }

@@ -1,4 +1,5 @@
 //! Sets up the laboratory: controllers on FUSE disks, three private networks and a VM on each host.
+//! Half of the VMs only answer.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -6,13 +7,15 @@ use std::{
     time::Duration,
 };
 
-use asterism_api::v1::{Consistency, GetSettingsRequest};
-use asterism_lab::{BridgeRef, Cidr, Lab, LabError, Result, SITE_BRIDGE, VmSpec};
+use asterism_api::v1::{Consistency, GetSettingsRequest, ListHostsRequest};
+use asterism_lab::{BridgeRef, Cidr, HostName, Lab, LabError, Result, SITE_BRIDGE, VmSpec};
+use asterism_model::HostId;
 
 use super::{
     Options, client_pool::ClientPool, disk::Disk, firewall, nemesis, record::Record, traffic::Site,
     world::World,
 };
+use crate::sim::Rng;
 
 /// The network that spans all pools, with a VM on each host.
 pub(super) const MAIN: &str = "blue";
@@ -20,6 +23,8 @@ pub(super) const MAIN: &str = "blue";
 pub(super) const OTHER: &str = "red";
 /// A third one, which always has shared tunnels and is never changed. The others may share them.
 pub(super) const BYSTANDER: &str = "teal";
+/// The networks that have VMs.
+pub(super) const NETWORKS: [&str; 3] = [MAIN, OTHER, BYSTANDER];
 /// Its VLAN, if it shares the tunnels of a network with a gateway.
 const BYSTANDER_TAG: u16 = 130;
 /// Number of VMs in the second and third network; enough to detect a leak.
@@ -27,6 +32,7 @@ const OTHER_VMS: usize = 2;
 /// Number of spare controllers, if the laboratory has room.
 const SPARES: u8 = 3;
 const CONTROLLERS_MAX: u8 = 9;
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// The directory of a controller's leadership recordings.
 pub(super) const RECORDS: &str = "leaderships";
 /// Frequent snapshots keep logs short, so a returning controller needs a snapshot. Leaders record their
@@ -52,23 +58,30 @@ pub(super) fn build(options: &Options) -> Result<World> {
     }
     lab.bootstrap_cluster_of(&members)?;
     let main = if is_main_shared(options) { "shared" } else { "own" };
+    let attachment = |pool| {
+        let preferred = preferred_host(options).filter(|host| host.pool == pool);
+        let preference = preferred.map(|host| format!(",prefer={}", host.host_name())).unwrap_or_default();
+        format!("--pool {}{preference}", lab.attachment(pool))
+    };
+    let pools = Vec::from_iter((1..=options.pools).map(attachment)).join(" ");
     for (network, tunnels) in [(MAIN, main), (OTHER, "own"), (BYSTANDER, "shared")] {
         // This MTU fits both kinds of tunnels.
-        let words = ["--tunnels", tunnels, "--mtu", "1446", "--wait", "verified"];
-        lab.create_network(network, &Vec::from_iter(1..=options.pools), &words)?;
+        lab.ctl(&format!("network create {network} {pools} --tunnels {tunnels} --mtu 1446 --wait verified"))?;
     }
     if let Some(pool) = nemesis::gateway_pool(options) {
         add_gateways(&mut lab, pool, is_main_shared(options))?;
     }
     add_vms(&mut lab)?;
+    lab.silence_half_of_the_vms()?;
     firewall::prepare(&mut lab, options)?;
     let client_pool = ClientPool::of(&lab, (1..=all).collect())?;
     let budget = setting(&client_pool)?;
-    Ok(World::new(lab, disks, client_pool, Arc::new(Record::new(budget)), options.clone()))
+    let host_ids = host_ids(&client_pool)?;
+    Ok(World::new(lab, disks, client_pool, Arc::new(Record::new(budget)), options.clone(), host_ids))
 }
 
 /// The pools, hosts and network that operators work on.
-pub(super) fn site(lab: &Lab) -> Site {
+pub(super) fn site(lab: &Lab, options: &Options) -> Site {
     let pools: BTreeSet<u8> = lab.hosts().map(|host| host.name().pool).collect();
     let attachments = pools.into_iter().map(|pool| lab.attachment(pool));
     let transport =
@@ -77,7 +90,15 @@ pub(super) fn site(lab: &Lab) -> Site {
         transports: attachments.filter_map(transport).collect(),
         hosts: lab.host_names(),
         network: MAIN.into(),
+        preferred: preferred_host(options),
     }
+}
+
+/// The host that all networks with VMs prefer, in four of seven runs. No operator can move its pool's center.
+pub(super) fn preferred_host(options: &Options) -> Option<HostName> {
+    let mut rng = Rng::of(options.seed, "preferred host");
+    let mut up_to = |count: u8| u8::try_from(rng.between(1, count.into())).unwrap_or(1);
+    (options.seed % 7).is_multiple_of(2).then(|| HostName::new(up_to(options.pools), up_to(options.hosts)))
 }
 
 /// In two thirds of the runs without a gateway, and in half of those with one in a static pool.
@@ -124,9 +145,16 @@ fn add_vms(lab: &mut Lab) -> Result<()> {
     Ok(())
 }
 
+fn host_ids(client_pool: &ClientPool) -> Result<BTreeMap<HostId, HostName>> {
+    let request = ListHostsRequest { consistency: Consistency::Linearizable.into(), pool: None, host: None };
+    let answer = client_pool.ask(None, request, TIMEOUT);
+    let answer =
+        answer.map_err(|failure| LabError::Invalid { what: format!("listing the hosts: {failure}") })?;
+    answer.hosts.into_iter().map(|host| Ok((HostId(host.id), host.name.parse()?))).collect()
+}
+
 /// The initial value of the setting that operators change.
 fn setting(client_pool: &ClientPool) -> Result<u64> {
-    const TIMEOUT: Duration = Duration::from_secs(10);
     let request = GetSettingsRequest { consistency: Consistency::Linearizable.into() };
     let answer = client_pool.ask(None, request, TIMEOUT);
     let answer =

@@ -7,9 +7,12 @@ use std::{
 };
 
 use asterism_api::{Class, client::Unary};
-use asterism_lab::{ControllerState, HostName, Lab, LabError, Result, rows::Journal};
+use asterism_lab::{ControllerState, HostName, Lab, LabError, Migrating, Result, rows::Journal};
+use asterism_model::HostId;
 
-use super::{Effect, Options, client_pool::ClientPool, disk::Disk, record::Record};
+use super::{
+    Effect, MigrationRecord, Options, client_pool::ClientPool, disk::Disk, record::Record, setup::MAIN,
+};
 use crate::sim::Rng;
 
 /// A period in which a controller had a fault.
@@ -28,6 +31,8 @@ pub(super) struct World {
     pub client_pool: ClientPool,
     pub record: Arc<Record>,
     pub options: Options,
+    /// The names of tunnels have the ids of their peers.
+    pub host_ids: BTreeMap<HostId, HostName>,
     /// The membership history with start times. The last entry is current.
     pub rosters: Vec<(u64, BTreeSet<u8>)>,
     /// Controllers that were never started. The ids of removed controllers cannot be reused.
@@ -38,7 +43,8 @@ pub(super) struct World {
     pub damaged: BTreeSet<u8>,
     busy_controllers: BTreeSet<u8>,
     busy_hosts: BTreeSet<HostName>,
-    pub has_site_fault: bool,
+    /// While the links between sites have a fault: when the standbys were last asked for their uplinks.
+    pub site_fault: Option<u64>,
     /// Number of requests to convert the second network.
     pub conversions: usize,
     /// Whether it was asked to share tunnels, and no return to its own was acknowledged since.
@@ -52,6 +58,11 @@ pub(super) struct World {
     pub restarts: Vec<(HostName, u64)>,
     /// The port of a VLAN that a fault has made anew.
     pub replaced_port: Option<String>,
+    /// The migrations in progress, by VM.
+    pub migrating: BTreeMap<String, Migrating>,
+    pub migrations: Vec<MigrationRecord>,
+    /// The ports that migrated VMs have left.
+    pub left_ports: Vec<(HostName, String)>,
     /// Hosts that came back without their VMs' ports.
     pub unplugged: BTreeSet<HostName>,
     /// VMs that were restored in a pool, by its number and their reference.
@@ -67,6 +78,7 @@ impl World {
         client_pool: ClientPool,
         record: Arc<Record>,
         options: Options,
+        host_ids: BTreeMap<HostId, HostName>,
     ) -> Self {
         let nodes = client_pool.nodes().to_vec();
         let (members, spares): (BTreeSet<u8>, BTreeSet<u8>) =
@@ -77,13 +89,14 @@ impl World {
             client_pool,
             record,
             options,
+            host_ids,
             rosters: vec![(0, members)],
             spares: spares.into_iter().collect(),
             lost: BTreeSet::new(),
             damaged: BTreeSet::new(),
             busy_controllers: BTreeSet::new(),
             busy_hosts: BTreeSet::new(),
-            has_site_fault: false,
+            site_fault: None,
             conversions: 0,
             may_share: false,
             fault_windows: Vec::new(),
@@ -91,6 +104,9 @@ impl World {
             emptied: BTreeSet::new(),
             restarts: Vec::new(),
             replaced_port: None,
+            migrating: BTreeMap::new(),
+            migrations: Vec::new(),
+            left_ports: Vec::new(),
             unplugged: BTreeSet::new(),
             guests: Vec::new(),
             journals: Vec::new(),
@@ -151,8 +167,7 @@ impl World {
     /// Star-centers and standbys of the network that all VMs are in, as some replica has them.
     pub fn role_holders(&self) -> Result<Vec<HostName>, String> {
         let consistency = asterism_api::v1::Consistency::Stale.into();
-        let request =
-            asterism_api::v1::GetTopologyRequest { consistency, network: Some(super::setup::MAIN.into()) };
+        let request = asterism_api::v1::GetTopologyRequest { consistency, network: Some(MAIN.into()) };
         let answer = self.query(request, Duration::from_secs(1))?;
         let stars = answer.topologies.into_iter().flat_map(|topology| topology.stars);
         let role_holders =
@@ -296,6 +311,15 @@ impl World {
         })
     }
 
+    /// The host of a VM at that time.
+    ///
+    /// # Errors
+    /// When there is no such VM.
+    pub fn host_of(&self, vm: &str, at_ms: u64) -> Result<HostName> {
+        let mut later = self.migrations.iter().filter(|it| it.vm == vm && at_ms < it.resumed_ms);
+        later.find_map(|it| it.hosts).map_or_else(|| Ok(self.lab.vm(vm)?.host()), |(from, _)| Ok(from))
+    }
+
     /// A host came back without the ports of its VMs.
     pub fn came_back_empty(&mut self, host: HostName) {
         self.emptied.insert(host);
@@ -309,7 +333,10 @@ impl World {
     /// When a VM does not start.
     pub fn plug_vms(&mut self) -> Result<()> {
         for host in self.unplugged.clone() {
-            if self.lab.can_replug_vms(host)? {
+            // A host without VMs is down until it has the main network, too.
+            let of_main = self.lab.vms().find(|vm| vm.spec().network == MAIN);
+            if self.lab.can_replug_vms(host)? && of_main.is_none_or(|vm| self.lab.can_run_vm(vm.name(), host))
+            {
                 self.lab.replug_vms(host)?;
                 self.unplugged.remove(&host);
                 self.record.end(Effect::VmsStopped(host));

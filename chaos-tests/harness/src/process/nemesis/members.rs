@@ -46,7 +46,12 @@ fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
             if may_be_so {
                 let heal = Box::new(move |world: &mut World| find_out(world, old, new));
                 let (controllers, hosts) = ([old].into(), std::collections::BTreeSet::new());
-                return Ok(Injected::Indeterminate(Installed { what, controllers, hosts, heal }));
+                return Ok(Injected::Indeterminate(Installed {
+                    controllers,
+                    hosts,
+                    heal,
+                    ..Installed::passed(what)
+                }));
             }
             world.lab.controller_mut(new)?.kill()?;
             world.spares.insert(0, new);

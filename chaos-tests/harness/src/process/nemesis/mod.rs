@@ -8,6 +8,7 @@ mod host;
 mod maintenance;
 mod management;
 mod members;
+mod migration;
 mod pool;
 mod requests;
 mod reset;
@@ -16,7 +17,10 @@ mod sickness;
 mod sites;
 mod vlan;
 
-use std::{collections::BTreeSet, fmt};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    fmt,
+};
 
 use asterism_lab::{HostName, Result};
 
@@ -53,6 +57,8 @@ pub(super) struct Installed {
     /// Targets that other faults must avoid meanwhile.
     pub controllers: BTreeSet<u8>,
     pub hosts: BTreeSet<HostName>,
+    /// What happens after the fault's duration and before `heal`, each with the milliseconds until the next.
+    pub steps: VecDeque<(Heal, u64)>,
     pub heal: Heal,
 }
 
@@ -116,6 +122,8 @@ pub const ALL: &[&Nemesis] = &[
     &maintenance::HA,
     &maintenance::RESTART,
     &maintenance::FORGETS,
+    &migration::MIGRATE,
+    &migration::EMPTY,
 ];
 
 /// # Errors
@@ -182,7 +190,13 @@ impl Installed {
 
     /// An instant fault that needs no repair.
     fn passed(what: String) -> Self {
-        Self { what, controllers: BTreeSet::new(), hosts: BTreeSet::new(), heal: Box::new(|_| Ok(())) }
+        Self {
+            what,
+            controllers: BTreeSet::new(),
+            hosts: BTreeSet::new(),
+            steps: VecDeque::new(),
+            heal: Box::new(|_| Ok(())),
+        }
     }
 }
 
@@ -205,7 +219,7 @@ use target;
 pub(super) use clock::prepare as prepare_clock;
 pub(super) use members::replace;
 pub(super) use revert::await_readmissions;
-pub(super) use sites::prepare as prepare_sites;
+pub(super) use sites::{prepare as prepare_sites, record_detours, site_of};
 pub(super) use vlan::gateway_pool;
 
 #[cfg(test)]

@@ -52,6 +52,10 @@ fn sicken(world: &mut World, rng: &mut Rng) -> Result<Injected> {
 
 /// `verify` must not pass after a pair has lost 5 % for a minute.
 fn judge(world: &World, host: HostName, report: &ProbeReport, from_ms: u64) -> Result<(), String> {
+    // Once a host without VMs has given up its roles, other faults cause the loss.
+    if !world.lab.vms().any(|vm| vm.host() == host && vm.spec().network == MAIN) {
+        return Ok(());
+    }
     let Some(pair) = report.flows.iter().find(|it| it.lost() * 20 >= it.sent) else { return Ok(()) };
     let seen = world.record.seen();
     // Results are not replicated. Until there is an alarm, each new leader starts anew.

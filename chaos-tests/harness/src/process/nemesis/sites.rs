@@ -4,11 +4,12 @@
 
 use std::collections::BTreeSet;
 
-use asterism_lab::{Lab, LinkQuality, Links, Result, Underlay, Worker};
+use asterism_lab::{Daemons, HostState, Lab, LinkQuality, Links, Result, Underlay, Worker};
+use asterism_model::{NetworkId, target::tunnel_peer};
 
 use super::{Injected, Installed, Nemesis, target};
 use crate::{
-    process::{Effect, Options, setup::MAIN, world::World},
+    process::{CrossingCause, Effect, Options, firewall, setup::MAIN, world::World},
     sim::Rng,
 };
 
@@ -62,6 +63,29 @@ pub(in crate::process) fn prepare(lab: &mut Lab, options: &Options, controllers:
     lab.move_to_site(SITES + 1, &["operator"])
 }
 
+/// While the links have a fault, asks the switch of each standby whether it sends to another site. A leader
+/// may not reach it then.
+pub(in crate::process) fn record_detours(world: &mut World) -> Result<()> {
+    let Some(from_ms) = world.site_fault else { return Ok(()) };
+    let (standbys, asked_ms) = (world.record.seen().roles.standbys(), world.record.now_ms());
+    let mut pools = Vec::new();
+    for (topology, standby) in standbys {
+        let host = world.lab.host(standby)?;
+        if !matches!(host.state(), HostState::Running | HostState::Frozen(Daemons::Ovsdb)) {
+            continue;
+        }
+        let owner = NetworkId(topology.sharing.map_or(topology.network_id, |sharing| sharing.tunnels_id));
+        let members = host.active_members()?;
+        let mut peers = members.iter().filter_map(|member| world.host_ids.get(&tunnel_peer(owner, member)?));
+        if peers.any(|peer| site_of(peer.pool) != site_of(standby.pool)) {
+            pools.push((topology.network, standby.pool));
+        }
+    }
+    world.record.seen().roles.see_crossings(CrossingCause::Detour, &pools, from_ms, world.record.now_ms());
+    world.site_fault = Some(asked_ms);
+    Ok(())
+}
+
 /// Half of the runs with all faults have sites, whether or not they have a gateway.
 fn has_sites(options: &Options) -> bool {
     let is_named = |names: &Vec<String>| names.iter().any(|name| name.starts_with("site-"));
@@ -73,7 +97,7 @@ fn available(world: &World) -> Result<(), String> {
 }
 
 /// The site of a pool or a controller.
-fn site_of(number: u8) -> u8 {
+pub(in crate::process) fn site_of(number: u8) -> u8 {
     (number - 1) % SITES + 1
 }
 
@@ -107,12 +131,14 @@ fn lose(world: &mut World, rng: &mut Rng) -> Result<Injected> {
 
 fn flood(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let target = target!(Target::pick(world, rng));
-    let (near, far): (Vec<_>, Vec<_>) =
-        world.free_hosts().into_iter().partition(|host| site_of(host.pool) == target.site);
-    let hosts = rng.pick(&near).zip(rng.pick(&far));
-    let (from, to) = target!(hosts.ok_or_else(|| "one side has no host without a fault".to_owned()));
-    let [sender, receiver] = [from, to].map(|host| world.lab.vm(&format!("{MAIN}-{}", host.flat())));
-    let flood = sender?.flood(receiver?, 3)?;
+    let free = world.free_hosts();
+    let vms = world.lab.vms().filter(|vm| vm.spec().network == MAIN && !firewall::is_denied(vm));
+    let (mut near, far): (Vec<_>, Vec<_>) =
+        vms.filter(|vm| free.contains(&vm.host())).partition(|vm| site_of(vm.host().pool) == target.site);
+    near.retain(|vm| !vm.only_answers());
+    let vms = rng.pick(&near).zip(rng.pick(&far));
+    let (sender, receiver) = target!(vms.ok_or_else(|| "one side has no such VM without a fault".to_owned()));
+    let (from, to, flood) = (sender.host(), receiver.host(), sender.flood(receiver, 3)?);
     let quality = LinkQuality { rate_mbit: 2, ..LinkQuality::round_trip_ms(80) };
     let what = format!("{quality}, saturated from {from} to {to}");
     target.install(world, what, Some(flood), |lab, links| lab.set_links(links, quality))
@@ -130,7 +156,7 @@ struct Target {
 
 impl Target {
     fn pick(world: &World, rng: &mut Rng) -> Result<Self, String> {
-        if world.has_site_fault {
+        if world.site_fault.is_some() {
             return Err("the links between the sites already have a fault".into());
         }
         let site = site_of(u8::try_from(1 + rng.below(world.options.pools.into())).unwrap_or(1));
@@ -151,13 +177,16 @@ impl Target {
         change: impl Fn(&Lab, Links) -> Result<()>,
     ) -> Result<Injected> {
         let Self { site, others, underlay, controllers } = self;
+        world.site_fault = Some(world.record.now_ms());
+        record_detours(world)?;
         for other in &others {
             change(&world.lab, underlay.into_iter().fold(Links::between(site, *other), Links::only))?;
         }
-        world.has_site_fault = true;
         let heal = move |world: &mut World| {
             drop(traffic);
-            world.has_site_fault = false;
+            world.site_fault = None;
+            let now_ms = world.record.now_ms();
+            world.record.seen().roles.see_crossings(CrossingCause::Detour, &[], now_ms, now_ms);
             world.lab.set_links(Links::ALL, LinkQuality::default())?;
             world.lab.restore_links(Links::ALL)
         };

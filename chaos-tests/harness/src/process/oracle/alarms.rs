@@ -62,15 +62,17 @@ impl Timeline {
         missed.filter(|gap| pairs.insert(&gap.pair)).map(violation).collect()
     }
 
-    /// No alarm may become critical without a recent fault of its kind.
+    /// No alarm may become critical without a recent fault of its kind. A migration may not even cause a
+    /// warning.
     pub fn judge_false_alarms(&self, injected: &[FaultRecord]) -> Vec<Violation> {
-        let critical = self.alarms.iter().filter(|alarm| alarm.is_critical && !alarm.has_ended);
+        let is_judged = |alarm: &&AlarmEvent| alarm.is_critical || alarm.kind == "duplicate_mac";
+        let judged = self.alarms.iter().filter(is_judged).filter(|alarm| !alarm.has_ended);
         let violation = |alarm: &AlarmEvent| Violation {
             oracle: "false alarms".into(),
             at_ms: alarm.at_ms,
             what: format!("no fault explains {}: {}", alarm.id, alarm.text),
         };
-        critical.filter(|alarm| !self.explains(alarm, injected)).map(violation).collect()
+        judged.filter(|alarm| !self.explains(alarm, injected)).map(violation).collect()
     }
 
     fn suffers_from(&self, first: &Gap) -> bool {
@@ -84,14 +86,14 @@ impl Timeline {
 
     /// BFD failed, a leader could see that, and both VMs ran.
     fn can_be_told(&self, gap: &Gap) -> bool {
-        let faults =
-            self.faults.iter().filter(|fault| fault.overlaps(gap.from_ms, gap.from_ms + SUFFERING_MS));
-        let mut effects = faults.map(|fault| fault.effect);
+        let faults = self.faults.iter().copied().chain(self.migrations_of(gap));
+        let faults = faults.filter(|fault| fault.overlaps(gap.from_ms, gap.from_ms + SUFFERING_MS));
+        let effects = Vec::from_iter(faults.map(|fault| fault.effect));
         let hinders = |effect| {
-            matches!(effect, Effect::NoLeader | Effect::SiteManagement)
-                || matches!(effect, Effect::VmsStopped(host) if gap.hosts.contains(&host))
+            matches!(effect, Effect::NoLeader | Effect::SiteManagement | Effect::Migration | Effect::VmPaused)
+                || matches!(effect, Effect::VmsStopped(host) if gap.has_host(host))
         };
-        effects.clone().any(fails_bfd) && !effects.any(hinders)
+        effects.iter().copied().any(fails_bfd) && !effects.into_iter().any(hinders)
     }
 
     fn is_told(&self, gap: &Gap) -> bool {
@@ -100,9 +102,7 @@ impl Timeline {
         let standing = BTreeMap::from_iter(earlier.into_iter().map(|alarm| (&alarm.id, alarm))).into_values();
         let mut told =
             standing.chain(later.into_iter().filter(|alarm| alarm.at_ms <= gap.from_ms + SUFFERING_MS));
-        told.any(|alarm| {
-            !alarm.has_ended && gap.pair.split(" - ").any(|vm| alarm.vms.contains(&format!("{vm} (")))
-        })
+        told.any(|alarm| !alarm.has_ended && gap.vms().any(|vm| alarm.vms.contains(&format!("{vm} ("))))
     }
 
     /// A kind that is not listed here has no fault in any run.

@@ -13,8 +13,8 @@ const LISTS: &[&str] = &["ports", "mirrors"];
 /// With a firewall, each leader also writes itself into a pool's bridge.
 const OF_POOLS: &[&str] = &["fail_mode", "other_config", "controller"];
 
-/// Ignores hosts that restarted with an empty database. Also ignores new rows, because pools create bridges
-/// for other networks.
+/// Ignores hosts that restarted with an empty database, and the ports that VMs have left. Also ignores new
+/// rows, because pools create bridges for other networks.
 pub(super) fn judge(world: &World, before: &AllRows) -> Result<Result<(), String>> {
     let after = world.lab.rows()?;
     for (host, before) in before {
@@ -22,7 +22,10 @@ pub(super) fn judge(world: &World, before: &AllRows) -> Result<Result<(), String
         let Some(after) = after.get(host).filter(|_| !was_emptied) else { continue };
         let diff = before.clone().foreign().diff(&after.clone().foreign()).without_fence();
         let is_behind_xapi = world.lab.is_behind_xapi(host.pool);
-        let mut rows = diff.rows.iter().filter(|row| row.name.is_none() || row.name != world.replaced_port);
+        let left = world.left_ports.iter().filter(|(of, _)| of == host).map(|(_, port)| port);
+        let gone = Vec::from_iter(left.chain(&world.replaced_port));
+        let mut rows =
+            diff.rows.iter().filter(|row| row.name.as_ref().is_none_or(|name| !gone.contains(&name)));
         if let Some(row) = rows.find(|row| is_touched(row, is_behind_xapi)) {
             return Ok(Err(format!("{host}: {row}")));
         }

@@ -46,7 +46,7 @@ fn networks_are_complete(lab: &Lab) -> Result<(), String> {
     for pool in pools {
         let Ok(xapi) = lab.xapi(pool) else { continue };
         let database = xapi.simulator().database();
-        for label in [setup::MAIN, setup::OTHER, setup::BYSTANDER] {
+        for label in setup::NETWORKS {
             let network = database.find_by_name("network", label);
             let network = network.ok_or_else(|| format!("p{pool} has no network {label}"))?;
             let pifs = database.texts("network", &network, "PIFs");

@@ -28,12 +28,13 @@ use super::{
     firewall,
     record::{Seen, Violation},
     run_report::Promise,
+    setup::preferred_host,
     world::World,
 };
 
 pub use alarms::AlarmEvent;
 pub(super) use silences::timeline;
-pub use silences::{Effect, Fault, Timeline, Verdict};
+pub use silences::{Crossing, CrossingCause, Effect, Fault, MigrationRecord, Timeline, Verdict};
 
 /// Copies of one frame at one VM that indicate a loop rather than an uplink change.
 const RING: u8 = 5;
@@ -126,7 +127,10 @@ fn promises(
     let (network, passed) = (firewall::network(&world.options), evidence.leaks.len());
     let forbidden =
         format!("{} rounds of forbidden probes in {network}, {passed} passed", evidence.forbidden_rounds);
-    let of: [(&str, String); 32] = [
+    let (vms, idle) = (world.lab.vms().count(), world.lab.vms().filter(|vm| vm.only_answers()).count());
+    let silences = format!("{vms} VMs, of which {idle} only answer; {} migrations", world.migrations.len());
+    let preferred = preferred_host(&world.options);
+    let of: [(&str, String); 33] = [
         ("faults happen", "the faults requested by name".into()),
         ("linearizable", history),
         ("exactly once", format!("{writes} writes")),
@@ -150,12 +154,13 @@ fn promises(
         ("frames once", frames.to_owned()),
         ("networks apart", frames.to_owned()),
         ("firewall", forbidden),
-        ("silences", format!("{} VMs", world.lab.vms().count())),
+        ("silences", silences),
         ("verdicts", format!("{} of verify, {well} of them good", seen.verdicts.len())),
         ("missed alarms", format!("{} gaps", evidence.gaps.len())),
         ("false alarms", format!("{} events of alarms", seen.alarms.len())),
         ("heals", format!("{controllers} controllers, {hosts} hosts")),
         ("all pairs", format!("{} VMs", world.lab.vms().count())),
+        ("failback", preferred.map_or("no preferred host".into(), |host| format!("to {host}"))),
         ("stars", format!("{hosts} hosts")),
         ("rests", format!("{hosts} hosts")),
         ("targets", format!("{hosts} hosts; {pools} acknowledged pools and networks")),

@@ -30,10 +30,11 @@ impl Timeline {
         Some(Violation { oracle: "verdicts".into(), at_ms: verdict.asked_ms, what })
     }
 
-    /// A VM that does not run says nothing about its network.
+    /// A VM that does not run says nothing about its network. Nor does one that is between two hosts.
     fn has_stopped_vm(&self, gap: &Gap, from_ms: u64, until_ms: u64) -> bool {
         let mut faults = self.faults.iter().filter(|fault| fault.overlaps(from_ms, until_ms));
-        faults.any(|fault| matches!(fault.effect, Effect::VmsStopped(host) if gap.hosts.contains(&host)))
+        faults.any(|fault| matches!(fault.effect, Effect::VmsStopped(host) if gap.has_host(host)))
+            || self.migrations_of(gap).any(|migration| migration.overlaps(from_ms, until_ms))
     }
 }
 
@@ -58,7 +59,7 @@ mod tests {
             gateway_pool: Some(1),
             is_main_shared: false,
             faults: vec![Fault { effect, from_ms, until_ms: 30_000 }],
-            gaps: vec![Gap { pair, hosts, is_main: true, is_bystander: false, from_ms, until_ms: 40_000 }],
+            gaps: vec![Gap { pair, hosts, is_main: true, from_ms, until_ms: 40_000, ..Gap::default() }],
             verdicts: verdicts.into(),
             ..Timeline::default()
         };

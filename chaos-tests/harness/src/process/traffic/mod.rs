@@ -5,6 +5,7 @@ mod caller;
 mod listener;
 mod networks;
 mod operator;
+mod roles;
 mod verifier;
 mod watcher;
 
@@ -19,6 +20,7 @@ use caller::Caller;
 use listener::listen;
 use networks::NetworkOperator;
 use operator::Operator;
+pub(super) use roles::Roles;
 use watcher::Watcher;
 
 /// Number of operators whose changes affect no host. One more operator changes networks.
@@ -32,6 +34,8 @@ pub(super) struct Site {
     pub hosts: Vec<HostName>,
     /// The network that all VMs are in.
     pub network: String,
+    /// The preferred host of the networks with VMs.
+    pub preferred: Option<HostName>,
 }
 
 /// Operators and watchers, until told to stop.

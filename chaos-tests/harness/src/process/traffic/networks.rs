@@ -2,6 +2,7 @@
 //! controllers fail.
 
 use asterism_api::v1::{self, write_request::Operation};
+use asterism_lab::HostName;
 
 use super::{
     Site,
@@ -37,13 +38,16 @@ impl NetworkOperator {
     async fn create(&mut self) {
         self.named += 1;
         let name = format!("net-{}", self.named);
-        let attachment =
-            |transport: &String| v1::PoolAttachment { transport: transport.clone(), preferred_host: None };
-        let pools = self.site.transports.iter();
-        let pools = pools.map(|(pool, transport)| (pool.clone(), attachment(transport))).collect();
         // The limits for gaps hold for four sets of tunnels, and the networks with VMs may have three.
         let is_own = self.own.is_empty() && self.named % 2 == 1;
         let tunnels = if is_own { v1::TunnelMode::Own } else { v1::TunnelMode::Shared }.into();
+        // Networks share tunnels only if they prefer the same hosts.
+        let preferred = if is_own { self.rng.pick(&self.site.hosts) } else { self.site.preferred };
+        let attachment = |(pool, transport): &(String, String)| {
+            let preferred_host = preferred.filter(|host| host.pool_name() == *pool).map(HostName::host_name);
+            (pool.clone(), v1::PoolAttachment { transport: transport.clone(), preferred_host })
+        };
+        let pools = self.site.transports.iter().map(attachment).collect();
         let network =
             v1::CreateNetwork { name: name.clone(), pools, tunnels, ..v1::CreateNetwork::default() };
         let operation = Operation::CreateNetwork(network);
@@ -71,7 +75,7 @@ impl NetworkOperator {
         }
     }
 
-    /// Refused where that host is dead, or the network moves already.
+    /// Refused where that host is dead, another one is preferred, or the network moves already.
     async fn move_center(&mut self) {
         let host = self.site.hosts[self.rng.index(self.site.hosts.len())];
         let network = self.site.network.clone();

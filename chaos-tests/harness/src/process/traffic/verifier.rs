@@ -5,19 +5,14 @@ use std::{sync::Arc, time::Duration};
 use asterism_api::v1::VerifyRequest;
 use asterism_lab::Ending;
 
-use crate::process::{
-    Verdict,
-    client_pool::ClientPool,
-    record::Record,
-    setup::{BYSTANDER, MAIN, OTHER},
-};
+use crate::process::{Verdict, client_pool::ClientPool, record::Record, setup::NETWORKS};
 
 const EACH: Duration = Duration::from_millis(160);
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) async fn verify(client_pool: ClientPool, record: Arc<Record>, ending: Ending) {
     let mut client = client_pool.client(client_pool.nodes(), TIMEOUT);
-    for network in [MAIN, OTHER, BYSTANDER].into_iter().cycle().take_while(|_| !ending.is_requested()) {
+    for network in NETWORKS.into_iter().cycle().take_while(|_| !ending.is_requested()) {
         let asked_ms = record.now_ms();
         if let Ok(answer) = client.call(VerifyRequest { network: Some(network.into()) }).await {
             let is_well = answer.broken + answer.degraded + answer.coming_up == 0;

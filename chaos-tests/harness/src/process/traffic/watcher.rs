@@ -1,10 +1,10 @@
-//! Polls one replica's role and state digest five times a second.
+//! Polls one replica's role, state digest and topologies five times a second.
 
 use std::{sync::Arc, time::Duration};
 
 use asterism_api::{
     Client,
-    v1::{GetClusterStatusRequest, ReplicaStatus, Role, replica},
+    v1::{Consistency, GetClusterStatusRequest, GetTopologyRequest, ReplicaStatus, Role, replica},
 };
 use asterism_lab::Ending;
 
@@ -44,9 +44,25 @@ impl Watcher {
                 let own = answer.replicas.into_iter().find(|replica| replica.node == u64::from(self.node));
                 if let Some(replica::Status::Reachable(status)) = own.and_then(|replica| replica.status) {
                     self.see(status);
+                    self.follow_roles().await;
                 }
             }
             tokio::time::sleep(EACH).await;
+        }
+    }
+
+    /// Reads the topologies, unless another replica has shown them at this index or a later one.
+    async fn follow_roles(&mut self) {
+        let (applied, known) = (self.last.1, self.record.seen().roles.index);
+        if applied == known {
+            self.record.seen().roles.confirmed_ms = self.record.now_ms();
+        }
+        let request = GetTopologyRequest { consistency: Consistency::Stale.into(), network: None };
+        if applied > known
+            && let Ok(answer) = self.client.call(request).await
+        {
+            let index = answer.mark.map_or(0, |mark| mark.index);
+            self.record.seen().roles.see(index, answer.topologies, self.record.now_ms());
         }
     }
 

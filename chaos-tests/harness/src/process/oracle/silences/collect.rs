@@ -16,7 +16,7 @@ use crate::process::{
 /// The precision of the periods without a leader, and of a fault's end.
 const STEP_MS: u64 = 50;
 /// After a link was repaired, frames wait this long behind those that it has delayed.
-const IN_FLIGHT_MS: u64 = 300;
+pub(super) const IN_FLIGHT_MS: u64 = 300;
 
 /// # Errors
 /// When the log of a switch can't be read.
@@ -31,13 +31,18 @@ pub(in crate::process) fn timeline(world: &World, evidence: &Evidence<'_>) -> Re
         let vms = [&gap.from, &gap.to].into_iter().filter(|name| *name != OFFICE);
         let from_ms = evidence.probed_from_ms + ms(gap.after);
         let is_bystander = gap.from.starts_with(BYSTANDER);
+        let until_ms = from_ms + ms(gap.length);
+        let migrations = world.migrations.iter().filter(|it| vms.clone().any(|vm| *vm == it.vm));
+        let meanwhile = migrations.filter(|it| from_ms < it.resumed_ms && it.paused_ms <= until_ms);
         Ok(Gap {
+            later_hosts: meanwhile.filter_map(|it| Some(it.hosts?.1)).collect(),
+            is_idle: world.lab.vm(&gap.to)?.only_answers(),
             pair: pair_name(&gap.from, &gap.to),
-            hosts: vms.map(|name| Ok(world.lab.vm(name)?.host())).collect::<Result<_>>()?,
+            hosts: vms.map(|name| world.host_of(name, from_ms)).collect::<Result<_>>()?,
             is_main: !gap.from.starts_with(OTHER) && !is_bystander,
             is_bystander,
             from_ms,
-            until_ms: from_ms + ms(gap.length),
+            until_ms,
         })
     };
     let mut gaps = evidence.gaps.iter().map(gap).collect::<Result<Vec<_>>>()?;
@@ -53,6 +58,13 @@ pub(in crate::process) fn timeline(world: &World, evidence: &Evidence<'_>) -> Re
     let opened = if firewall::fails_open(&world.options) { world.restarts.clone() } else { Vec::new() };
     let hosts_per_pool = world.options.hosts;
     let slowed_from_ms = slowed_from_ms(world)?;
+    let (mut crossings, failbacks) = {
+        let roles = &world.record.seen().roles;
+        (roles.crossings.clone(), roles.failbacks.clone())
+    };
+    for crossing in &mut crossings {
+        crossing.until_ms = crossing.until_ms.min(world.record.now_ms());
+    }
     Ok(Timeline {
         hosts_per_pool,
         gateway_pool,
@@ -65,6 +77,9 @@ pub(in crate::process) fn timeline(world: &World, evidence: &Evidence<'_>) -> Re
         opened,
         stalls,
         slowed_from_ms,
+        crossings,
+        failbacks,
+        migrations: world.migrations.clone(),
     })
 }
 
@@ -78,11 +93,12 @@ fn leaks(world: &World, arrivals: &[probe::Leak]) -> Result<Vec<Gap>> {
             Some(leak) => leak.until_ms = at_ms,
             None => leaks.push(Gap {
                 pair,
-                hosts: vec![world.lab.vm(from)?.host(), world.lab.vm(to)?.host()],
+                hosts: vec![world.host_of(from, at_ms)?, world.host_of(to, at_ms)?],
                 is_main: network == MAIN,
                 is_bystander: network == BYSTANDER,
                 from_ms: at_ms,
                 until_ms: at_ms,
+                ..Gap::default()
             }),
         }
     }

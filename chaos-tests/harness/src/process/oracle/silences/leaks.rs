@@ -42,7 +42,7 @@ mod tests {
         Timeline {
             hosts_per_pool: 3,
             faults: vec![Fault { effect: Effect::HostDown(OWN), from_ms: 10_000, until_ms: 11_000 }],
-            leaks: vec![Gap { pair, hosts, is_main: true, is_bystander: false, from_ms, until_ms }],
+            leaks: vec![Gap { pair, hosts, is_main: true, from_ms, until_ms, ..Gap::default() }],
             opened: vec![(OWN, 10_000)],
             ..Timeline::default()
         }

@@ -6,6 +6,8 @@
 //! needs the leader.
 
 mod collect;
+mod crossings;
+mod flushes;
 mod leaks;
 mod stalls;
 #[cfg(test)]
@@ -17,7 +19,8 @@ use asterism_lab::HostName;
 use crate::process::{Silence, Violation};
 
 pub(in crate::process) use collect::timeline;
-pub use timeline::{Effect, Fault, Gap, Stalled, Timeline, Verdict};
+pub use crossings::{Crossing, CrossingCause};
+pub use timeline::{Effect, Fault, Gap, MigrationRecord, Stalled, Timeline, Verdict};
 
 /// Both ends of a gap show up to one probe interval late, so its length is known to one interval.
 const PRECISION_MS: u64 = crate::process::PROBE_INTERVAL_MS;
@@ -92,6 +95,7 @@ struct Case<'a> {
     /// Whether a third host can tell which of two has lost the VLAN.
     has_witness: bool,
     slowed_from_ms: u64,
+    crossings: &'a [Crossing],
 }
 
 struct ActiveFault {
@@ -101,7 +105,7 @@ struct ActiveFault {
 }
 
 impl<'a> Case<'a> {
-    fn new(timeline: &Timeline, gap: &'a Gap) -> Self {
+    fn new(timeline: &'a Timeline, gap: &'a Gap) -> Self {
         let mut faults = timeline.faults_of(gap);
         faults.retain(|fault| fault.from_ms <= gap.until_ms);
         if gap.is_main || gap.is_bystander {
@@ -118,6 +122,10 @@ impl<'a> Case<'a> {
                 faults.retain(|fault| !matches!(fault.effect, Effect::Move(_)));
             }
         }
+        let failbacks = timeline.failbacks.iter().filter(|(network, _)| network == gap.network());
+        let own = failbacks.map(|(_, failback)| *failback).chain(timeline.migrations_of(gap));
+        faults.extend(own.filter(|fault| fault.from_ms <= gap.until_ms));
+        faults.sort_by_key(|fault| fault.from_ms);
         let gateway_pool = timeline.gateway_pool.filter(|_| has_main_tunnels);
         let case = Self {
             gap,
@@ -127,6 +135,7 @@ impl<'a> Case<'a> {
             has_standbys: timeline.hosts_per_pool > 1,
             has_witness: timeline.hosts_per_pool > 2,
             slowed_from_ms: timeline.slowed_from_ms,
+            crossings: &timeline.crossings,
         };
         let all =
             case.faults.iter().map(|it| ActiveFault { fault: *it, recovered_ms: case.recovered_at(it) });
@@ -145,7 +154,7 @@ impl<'a> Case<'a> {
                 limit = limit.max(own);
             }
         }
-        limit
+        if self.gap.is_idle { self.limit_of_idle_vm(limit) } else { limit }
     }
 
     fn active(&self) -> impl Iterator<Item = &Fault> {
@@ -155,7 +164,7 @@ impl<'a> Case<'a> {
     /// The limit if this fault is the cause. `None` if it interrupts no traffic.
     fn limit_of(&self, fault: &Fault) -> Option<Limit> {
         let start = self.gap.from_ms.max(fault.from_ms);
-        let is_own = |host| self.gap.hosts.contains(&host);
+        let is_own = |host| self.gap.has_host(host);
         let with_leader = |length_ms| self.postponed(start, start + length_ms, fault);
         let may_be_mesh =
             self.faults.iter().any(|other| other.effect == Effect::Conversion && other.from_ms <= start);
@@ -213,9 +222,13 @@ impl<'a> Case<'a> {
             Effect::SiteTransport if self.is_between_pools() => {
                 (self.recovered_at(fault), "the link between sites fails")
             }
-            Effect::SiteTransport | Effect::SiteManagement => return None,
+            Effect::SiteTransport => return self.limit_inside_pool(fault, start),
+            Effect::Migration => return Some(self.limit_of_migration(fault)),
+            Effect::VmPaused => (self.recovered_at(fault), "the VM's migration is aborted"),
             Effect::Move(_) | Effect::Disabled(_) | Effect::VmsStopped(_) => return None,
-            Effect::Unmanaged(_) | Effect::XapiDown(_) | Effect::NoLeader => return None,
+            Effect::Unmanaged(_) | Effect::XapiDown(_) | Effect::NoLeader | Effect::SiteManagement => {
+                return None;
+            }
         };
         Some(Limit { until_ms, promise })
     }
@@ -233,6 +246,10 @@ impl<'a> Case<'a> {
 
     fn is_between_pools(&self) -> bool {
         self.gap.pool(self.gateway_pool).is_none()
+    }
+
+    fn failover_ms(&self) -> u64 {
+        if self.gateway_pool.is_some() { GATEWAY_FAILOVER_MS } else { FAILOVER_MS }
     }
 
     /// The limit for traffic that passed through a failed host or path at `start`.
@@ -254,8 +271,7 @@ impl<'a> Case<'a> {
         let late_ms = if may_be_lossy { LOSSY_LINK_MS } else { 0 };
         let is_over = start > failure.until_ms + BFD_RESTART_MS;
         if is_over || self.has_standbys && others.is_empty() {
-            let length_ms = if self.gateway_pool.is_some() { GATEWAY_FAILOVER_MS } else { FAILOVER_MS };
-            return Limit { until_ms: start + late_ms + length_ms, promise: "a host or path fails" };
+            return Limit { until_ms: start + late_ms + self.failover_ms(), promise: "a host or path fails" };
         }
         // The leader may elect a host that has failed too.
         let all_fit_at = others.iter().map(|other| other.until_ms).max().unwrap_or(start);
@@ -269,6 +285,8 @@ impl<'a> Case<'a> {
         match fault.effect {
             // Probes wait in the queues of a stalled switch. They get lost afterwards, while BFD is down.
             Effect::Stall => fault.until_ms + BFD_RESTART_MS,
+            Effect::Migration => self.limit_of_migration(fault).until_ms,
+            Effect::VmPaused => fault.until_ms + PLANNED_MS,
             Effect::NoLeader
             | Effect::Unmanaged(_)
             | Effect::XapiDown(_)
@@ -310,7 +328,9 @@ impl<'a> Case<'a> {
                 | Effect::Disabled(_)
                 | Effect::Move(_)
                 | Effect::Conversion
-                | Effect::TunnelChange => false,
+                | Effect::TunnelChange
+                | Effect::Migration
+                | Effect::VmPaused => false,
             };
             if blocks && fault.from_ms <= due && start <= noticed_at(fault) {
                 due = due.max(noticed_at(fault) + REPAIR_MS);
@@ -354,7 +374,9 @@ fn noticed_at(fault: &Fault) -> u64 {
         | Effect::Conversion
         | Effect::TunnelChange
         | Effect::NoLeader
-        | Effect::Stall => 0,
+        | Effect::Stall
+        | Effect::Migration
+        | Effect::VmPaused => 0,
     };
     fault.until_ms + delay_ms
 }

@@ -2,30 +2,35 @@
 
 use super::{Effect::*, *};
 
-const OWN: HostName = HostName::new(1, 1);
-const NEAR: HostName = HostName::new(1, 2);
-const PEER: HostName = HostName::new(2, 1);
-const ROOT: HostName = HostName::new(2, 2);
+pub(super) const OWN: HostName = HostName::new(1, 1);
+pub(super) const NEAR: HostName = HostName::new(1, 2);
+pub(super) const PEER: HostName = HostName::new(2, 1);
+pub(super) const ROOT: HostName = HostName::new(2, 2);
 const STANDBY: HostName = HostName::new(2, 3);
-const ROOT_DIES: (Effect, u64, u64) = (HostDown(ROOT), 19_990, 30_000);
+pub(super) const ROOT_DIES: (Effect, u64, u64) = (HostDown(ROOT), 19_990, 30_000);
 
-type Faults<'a> = &'a [(Effect, u64, u64)];
+pub(super) type Faults<'a> = &'a [(Effect, u64, u64)];
 
-fn with_gap(faults: Faults, hosts: &[HostName], is_main: bool, gateway_pool: Option<u8>) -> Timeline {
+pub(super) fn with_gap(
+    faults: Faults,
+    hosts: &[HostName],
+    is_main: bool,
+    gateway_pool: Option<u8>,
+) -> Timeline {
     let faults =
         faults.iter().map(|&(effect, from_ms, until_ms)| Fault { effect, from_ms, until_ms }).collect();
     let gap = Gap {
         pair: "a - b".into(),
         hosts: hosts.into(),
         is_main,
-        is_bystander: false,
         from_ms: 20_000,
         until_ms: 80_000,
+        ..Gap::default()
     };
     Timeline { hosts_per_pool: 3, gateway_pool, faults, gaps: vec![gap], ..Timeline::default() }
 }
 
-fn limit(faults: Faults) -> u64 {
+pub(super) fn limit(faults: Faults) -> u64 {
     with_gap(faults, &[OWN, PEER], true, None).judge().0[0].limit_ms
 }
 

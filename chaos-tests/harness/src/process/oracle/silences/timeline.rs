@@ -6,6 +6,7 @@ use std::fmt;
 use asterism_lab::HostName;
 use serde::{Deserialize, Serialize};
 
+use super::Crossing;
 use crate::process::{
     AlarmEvent,
     setup::{BYSTANDER, MAIN, OTHER},
@@ -39,6 +40,26 @@ pub struct Timeline {
     /// Until then, BFD on all tunnels gave up after three packets.
     #[serde(default)]
     pub slowed_from_ms: u64,
+    #[serde(default)]
+    pub crossings: Vec<Crossing>,
+    /// The moves to preferred hosts that the leader began, each with its network.
+    #[serde(default)]
+    pub failbacks: Vec<(String, Fault)>,
+    /// Ordered by their pauses.
+    #[serde(default)]
+    pub migrations: Vec<MigrationRecord>,
+}
+
+/// The part of a live migration that may interrupt the VM's traffic.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MigrationRecord {
+    pub vm: String,
+    /// The old and the new host. `None` if the migration was aborted.
+    pub hosts: Option<(HostName, HostName)>,
+    pub paused_ms: u64,
+    pub resumed_ms: u64,
+    /// When the port that is not needed had gone.
+    pub ended_ms: u64,
 }
 
 /// Where a stall has shown.
@@ -61,11 +82,17 @@ pub struct Verdict {
 }
 
 /// A time in which one machine did not reach another, or reached it against the rules.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
     pub pair: String,
-    /// The hosts of the VMs. The machine on the VLAN has none.
+    /// The hosts of the VMs at the beginning. The machine on the VLAN has none.
     pub hosts: Vec<HostName>,
+    /// The hosts to which they migrated before the end.
+    #[serde(default)]
+    pub later_hosts: Vec<HostName>,
+    /// Whether one of the VMs only answers.
+    #[serde(default)]
+    pub is_idle: bool,
     /// Only the main network is moved and has a gateway. Only the second one is converted.
     pub is_main: bool,
     /// The third network always has shared tunnels.
@@ -109,7 +136,7 @@ pub enum Effect {
     Disabled(HostName),
     /// The XAPI of this pool does not show which hosts are enabled.
     XapiDown(u8),
-    /// An operator requests that this host become a center.
+    /// An operator requests that this host become a center, or it is preferred and has returned.
     Move(HostName),
     /// An operator requests another shape.
     Conversion,
@@ -119,6 +146,20 @@ pub enum Effect {
     NoLeader,
     /// A monitor or a switch got no CPU time.
     Stall,
+    /// One of the gap's VMs migrates: from its pause until its old port has gone.
+    Migration,
+    /// One of them is paused for a migration that is then aborted.
+    VmPaused,
+}
+
+impl Timeline {
+    /// The migrations of the gap's VMs.
+    pub fn migrations_of(&self, gap: &Gap) -> impl Iterator<Item = Fault> {
+        self.migrations.iter().filter(|it| gap.vms().any(|vm| vm == it.vm)).map(|it| match it.hosts {
+            Some(_) => Fault { effect: Effect::Migration, from_ms: it.paused_ms, until_ms: it.ended_ms },
+            None => Fault { effect: Effect::VmPaused, from_ms: it.paused_ms, until_ms: it.resumed_ms },
+        })
+    }
 }
 
 impl Gap {
@@ -133,7 +174,17 @@ impl Gap {
     /// The pool that has both ends, if there is one. The machine on the VLAN is part of the gateway's pool.
     pub fn pool(&self, gateway_pool: Option<u8>) -> Option<u8> {
         let pool = |end: usize| self.hosts.get(end).map(|host| host.pool).or(gateway_pool);
-        pool(0).filter(|_| pool(0) == pool(1))
+        let has_all = |one: &u8| pool(1) == Some(*one) && self.later_hosts.iter().all(|it| it.pool == *one);
+        pool(0).filter(has_all)
+    }
+
+    /// Whether one of the VMs ran on that host meanwhile.
+    pub fn has_host(&self, host: HostName) -> bool {
+        self.hosts.contains(&host) || self.later_hosts.contains(&host)
+    }
+
+    pub fn vms(&self) -> impl Iterator<Item = &str> {
+        self.pair.split(" - ")
     }
 
     pub fn is_with_vlan(&self) -> bool {
@@ -171,6 +222,7 @@ impl Effect {
             Self::Unmanaged(_) | Self::XapiDown(_) | Self::NoLeader => Vec::new(),
             Self::SiteTransport | Self::SiteManagement | Self::VlanGone | Self::VmsStopped(_) => Vec::new(),
             Self::Move(_) | Self::Conversion | Self::TunnelChange | Self::Stall => Vec::new(),
+            Self::Migration | Self::VmPaused => Vec::new(),
         }
     }
 }
@@ -191,11 +243,13 @@ impl fmt::Display for Fault {
             Effect::SiteManagement => write!(f, "bad management links between sites"),
             Effect::Disabled(host) => write!(f, "{host} is disabled"),
             Effect::XapiDown(pool) => write!(f, "the XAPI of p{pool} is down"),
-            Effect::Move(host) => write!(f, "a move to {host} is requested"),
+            Effect::Move(host) => write!(f, "a move to {host} begins"),
             Effect::Conversion => write!(f, "a conversion is requested"),
             Effect::TunnelChange => write!(f, "other tunnels are requested"),
             Effect::NoLeader => write!(f, "no healthy leader"),
             Effect::Stall => write!(f, "this machine stalls"),
+            Effect::Migration => write!(f, "the VM migrates"),
+            Effect::VmPaused => write!(f, "the VM is paused"),
         }
     }
 }

@@ -3,6 +3,7 @@
 #
 #   run.sh short                                        in CI: encrypted and plain networks, new keys, a lost root
 #   run.sh features                                     in CI: firewalls, shared tunnels and a gateway, plain and encrypted
+#   run.sh failover [strongswan] [TIMES]                in CI: the gap of a server that only answers when a center dies, without a controller
 #   run.sh plain                                        plain networks: failures, planned moves and IPv6
 #   run.sh gateway                                      a gateway to a VLAN: its failures, with and without a controller
 #   run.sh firewall                                     rules between VMs: changes, migrations, restarts, with and without a controller
@@ -17,10 +18,10 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 test=${1:-} ike=${2:-strongswan} times=${3:-1}
 case $test in
-    # It measures no time, and CI runs it beside other tests.
-    features) export ASTERISM_MACHINE_CLOCK=instructions ;;
+    # CI runs them beside other work, which must not change their times.
+    features | failover) export ASTERISM_MACHINE_CLOCK=instructions ;;
     short | plain | gateway | firewall | encrypted | mesh | shared | options | shapes | sick | many) ;;
-    *) echo "run.sh: \`$test\` is not a test; expected short, features, plain, gateway, firewall, encrypted, mesh, shared, options, shapes, sick or many" >&2; exit 2 ;;
+    *) echo "run.sh: \`$test\` is not a test; expected short, features, failover, plain, gateway, firewall, encrypted, mesh, shared, options, shapes, sick or many" >&2; exit 2 ;;
 esac
 case $ike in
     strongswan) suite=bookworm packages=(strongswan strongswan-swanctl libcharon-extra-plugins libstrongswan-standard-plugins) ;;

@@ -114,6 +114,7 @@ fmt: ## format all code
 e2e-kernel: build ## test plain and encrypted networks, gateways and firewalls on the kernel datapath, in an emulated machine: make e2e-kernel IKE=libreswan TIMES=10
 	@.ci/setup.sh $(EMULATION)
 	chaos-tests/kernel/run.sh plain
+	chaos-tests/kernel/run.sh failover strongswan $(or $(TIMES),4)
 	chaos-tests/kernel/run.sh gateway
 	chaos-tests/kernel/run.sh firewall
 	chaos-tests/kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
@@ -121,7 +122,7 @@ e2e-kernel: build ## test plain and encrypted networks, gateways and firewalls o
 	chaos-tests/kernel/run.sh shared $(or $(IKE),strongswan)
 	chaos-tests/kernel/run.sh options $(or $(IKE),strongswan)
 
-bench: setup ## measure, and write docs/reference/BENCHMARKS.md (hours); ONLY="planner vms cost waits failures moves xcp-ng scale networks kernel pools mesh gateway web firewall paths fleet sites shared" selects
+bench: setup ## measure, and write docs/reference/BENCHMARKS.md (hours); ONLY="planner vms cost waits failures moves xcp-ng migrations kernel-failover scale networks kernel pools mesh gateway web firewall paths fleet sites shared" selects
 	.ci/bench.sh $(ONLY)
 
 cost: setup ## compare three asterismd with three etcd: writes, reads, failover, memory (two minutes)

@@ -3,8 +3,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-sections=(planner vms cost waits failures moves xcp-ng scale networks kernel pools mesh gateway web firewall paths fleet
-    sites-controllers sites-pools shared-{100,250,traffic,addresses,storms,conversions,kernel})
+sections=(planner vms cost waits failures moves xcp-ng migrations kernel-failover scale networks kernel pools mesh gateway
+    web firewall paths fleet sites-controllers sites-pools shared-{100,250,traffic,addresses,storms,conversions,kernel})
 out=target/bench
 
 main() {
@@ -40,6 +40,8 @@ measure() {
         waits) build && cargo bench --workspace --bench waits ;;
         failures | moves | scale) run_scenarios "$1" ;;
         xcp-ng) measure_xcp_ng ;;
+        migrations) time_migrations ;;
+        kernel-failover) .ci/setup.sh mmdebstrap genext2fs >&2 && time_kernel_failovers ;;
         networks) .ci/setup.sh ovn-central ovn-host >&2 && print_rows in_laboratory {1,20,100}:{ovn,stars,mesh} ;;
         kernel) .ci/setup.sh mmdebstrap genext2fs >&2 && print_rows on_kernel {1,20,100}:{ovn,stars,mesh} ;;
         shared-100) .ci/setup.sh ovn-central ovn-host >&2 && print_rows in_laboratory 100:{ovn,stars,shared} ;;
@@ -80,6 +82,18 @@ time_gateway_failures() {
         run_gateway_tests failures || return
         for _ in $(seq "${ROUNDS:-5}"); do run_gateway_tests shared || return; done
     } 2>&1 | tee $out/gateway.log | sed -n 's/.*GAP //p'
+}
+
+time_migrations() {
+    find_programs && cargo build --workspace --bins --test lab || return
+    printf '%-44s %5s %7s %6s\n' 'ms until the VM is reached' RUNS MEDIAN WORST
+    ROUNDS=${ROUNDS:-4} cargo test --workspace --test lab -- end_to_end::migrations:: --nocapture --test-threads 2 2>&1 |
+        tee $out/migrations.log | sed -n 's/.*FOUND //p' | sort
+}
+
+time_kernel_failovers() {
+    find_programs || return
+    chaos-tests/kernel/run.sh failover strongswan "${ROUNDS:-30}" | tee $out/kernel-failover.log | tail -n 1
 }
 
 run_gateway_tests() {

@@ -36,7 +36,7 @@ main() {
         "") build; tests "pure tests, components and features" "($basic | not $laboratory) - $slow - $external" ;;
         --quick) build; tests "pure tests and components" "not ($laboratory | $slow | $external)" ;;
         --lab) build; timed "$laboratory - $basic - $external" ;;
-        --external) build; build_benchmarks; timed "$external"; scripts; benchmarks; kernel features; kernel short ;;
+        --external) build; build_benchmarks; timed "$external"; scripts; benchmarks; kernel_with_own_clock; kernel short ;;
         --rest) rest ;;
         *) echo "test.sh: unknown argument \`$*\`; expected --quick, --lab, --external, --rest or none" >&2; exit 2 ;;
     esac
@@ -56,7 +56,7 @@ rest() {
     when_idle check .ci/lint.sh &
     when_idle tests "long simulations" "$slow & $computing" &
     timed "($laboratory | $external | $slow) - $basic - $computing"
-    when_idle kernel features &
+    when_idle kernel_with_own_clock &
     benchmarks &
     scripts
     # Beside any other work, even idle work, this test takes three times as long.
@@ -71,7 +71,13 @@ when_idle() {
 
 # The kernel datapath with real IPsec, in an emulated machine.
 kernel() {
-    ASTERISM_BIN_DIR=$programs check chaos-tests/kernel/run.sh "$1"
+    ASTERISM_BIN_DIR=$programs check chaos-tests/kernel/run.sh "$@"
+}
+
+# The clock of these machines counts instructions, so they can run beside other work.
+kernel_with_own_clock() {
+    kernel features
+    kernel failover strongswan 4
 }
 
 timed() {

@@ -2,7 +2,7 @@
 
 use std::{fmt, time::Duration};
 
-use asterism_lab::{Host, LabError, Result, probe::FORBIDDEN_PORT, wait};
+use asterism_lab::{frames::{BROADCAST, FrameSocket, frame}, Host, LabError, Result, probe::FORBIDDEN_PORT, wait};
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
@@ -58,7 +58,10 @@ impl Breakage {
     pub fn duration_s(self) -> u64 {
         if self == Self::FlapsIgnored {
             45
-        } else if self == Self::PhantomVms || !self.faults().is_empty() {
+        } else if self == Self::PhantomVms {
+            // Counters take 7 s to show the frames, and the alarm 10 s more.
+            20
+        } else if !self.faults().is_empty() {
             10
         } else {
             4
@@ -91,8 +94,11 @@ impl Breakage {
                     let ids =
                         format!("external_ids:vm-id={name} external_ids:attached-mac=\"02:00:00:00:00:01\"");
                     host.vsctl()
-                        .run(&format!("add-port {bridge} {name} -- set Interface {name} type=internal {ids}"))
-                        .map(drop)
+                        .run(&format!("add-port {bridge} {name} -- set Interface {name} type=internal {ids}"))?;
+                    // A port that has never sent only waits, and raises no alarm.
+                    host.netns().ip("starting a port", format!("link set {name} up\n"))?;
+                    FrameSocket::open(host.netns(), name)?.send(&frame(BROADCAST, [2, 0, 0, 0, 0, 1], &[], b""));
+                    Ok(())
                 })
             }
             Self::FenceFalls => {

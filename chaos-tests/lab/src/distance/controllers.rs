@@ -26,7 +26,6 @@ const FAR: [(LinkQuality, u64); 4] = [
     (LinkQuality { jitter_ms: 20, loss_percent: 1, ..LinkQuality::round_trip_ms(300) }, 600),
 ];
 const EXTRA_ROUND_TRIPS_MAX: f64 = 6.0;
-const REPLACED_MS_MAX: f64 = 3000.0;
 /// For the median. A debug build on a busy machine takes about 300 ms.
 const REPLACED_ON_LAN_MS_MAX: f64 = 400.0;
 /// Time between two commands while a link is watched.
@@ -73,7 +72,7 @@ pub(crate) fn measure(lab: &mut Lab, options: &Options) -> Result<Findings> {
             let (usual, worst) = (median(&replaced_ms), replaced_ms[replaced_ms.len() - 1]);
             if index == 0 {
                 findings.at_most(&title, "elections", elections as f64, 0.0);
-                findings.at_most(&title, "ms to replace a leader", worst, REPLACED_MS_MAX);
+                findings.at_most(&title, "ms to replace a leader", worst, replaced_ms_max(quality));
                 if is_lan {
                     findings.at_most(&title, "ms to replace a leader", usual, REPLACED_ON_LAN_MS_MAX);
                 } else {
@@ -94,6 +93,13 @@ pub(crate) fn measure(lab: &mut Lab, options: &Options) -> Result<Findings> {
     }
     let head = ["ROUND TRIP", "CLUSTER", "ELECTIONS", "NEW LEADER MS", "COMMAND MS", "EXTRA ROUND TRIPS"];
     Ok(Findings { table: align(head, rows.into_iter()), ..findings })
+}
+
+/// The limit of ADR 46, but at least 3 s. On a lossy link, two of an election's packets may be lost.
+fn replaced_ms_max(quality: LinkQuality) -> f64 {
+    let round_trip_ms = f64::from(quality.round_trip_ms) + f64::from(quality.jitter_ms);
+    let retransmissions = if quality.loss_percent > 0 { 2.0 } else { 0.0 };
+    (900.0 + 8.0 * round_trip_ms + retransmissions * (round_trip_ms + 200.0)).max(3000.0)
 }
 
 fn measure_link(

@@ -112,7 +112,11 @@ impl Testbed {
                     Cable::Mend => self.lab.restore(host, underlay),
                 }
             }
-            Verb::Controllers(power) => self.power(*power),
+            Verb::Controllers(power) => {
+                // A bond that was steered a moment ago still needs the leader's flush.
+                self.lab.wait_until_unwritten(TIMEOUT)?;
+                self.power(*power)
+            }
             Verb::Drain(who) => {
                 let host = self.host(who)?;
                 self.drained.insert(host);

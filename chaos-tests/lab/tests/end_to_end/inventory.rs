@@ -45,6 +45,8 @@ fn queries_are_correct_after_each_migration_among_200_vms() {
         lab.xapi(1)?.simulator().stop_vm("v3").expect("it runs");
         let (vsctl, mac) = (lab.host(HostName::new(2, 1))?.vsctl(), lab.vm("v2")?.mac());
         vsctl.run(&format!("set Interface vm-v198 external_ids:attached-mac=\"{mac}\""))?;
+        // A port that has never sent a frame only waits.
+        ["v2", "v198"].into_iter().try_for_each(|name| lab.vm(name)?.announce())?;
         wait_for_output(&lab, "vm events", 0, "VM v3 disappeared from p1/h2")?;
         wait_for_output(&lab, "vm events", 0, "of VM vm-v198 on p2/h1 is also in use on p1/h1")?;
         for command in ["verify", "trace v2 v4"] {

@@ -6,6 +6,7 @@ use super::{Lab, unknown};
 use crate::{
     address::HostName,
     error::{LabError, Result},
+    frames::current_mac,
     host::HostState,
     parallel,
     vm::{Vm, VmSpec},
@@ -144,10 +145,15 @@ impl Lab {
     /// Gives the selected pairs of a network's machines permanent ARP entries for each other.
     fn pin(&self, network: &str, which: impl Fn(&Vm, &Vm) -> bool) -> Result<()> {
         let vms = || self.vms().chain(self.site_machines()).filter(|vm| vm.spec().network == network);
-        let entry =
-            |vm: &Vm| format!("neigh replace {} lladdr {} dev eth0 nud permanent\n", vm.address(), vm.mac());
+        // A guest may have changed its MAC address.
+        let entry = |vm: &Vm| {
+            let mac = current_mac(vm.netns(), "eth0")?.map(|octet| format!("{octet:02x}")).join(":");
+            Ok(format!("neigh replace {} lladdr {mac} dev eth0 nud permanent\n", vm.address()))
+        };
+        let all = vms().map(entry).collect::<Result<Vec<_>>>()?;
         vms().try_for_each(|vm| {
-            let entries: String = vms().filter(|other| which(vm, other)).map(entry).collect();
+            let chosen = vms().zip(&all).filter(|(other, _)| which(vm, other));
+            let entries = String::from_iter(chosen.map(|(_, entry)| entry.as_str()));
             vm.netns().ip("adding ARP entries", entries)
         })
     }

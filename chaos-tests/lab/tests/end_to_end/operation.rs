@@ -382,6 +382,8 @@ fn delete_with_a_halted_vm(site: &mut Site) -> Result<()> {
     }
     assert_eq!(has_vif(), 1);
     kept.start_vm(&name, "h2").expect("its network is there");
+    // Both networks have the same IP addresses.
+    site.lab.vm(&name)?.netns().ip("forgetting its neighbours", "neigh flush dev eth0 nud all\n")?;
     site.lab.wait_for_ping(&name, &vm(RED, 2, 1), PATIENCE)?;
     let mut gone = Vec::new();
     wait::until("Xen Orchestra sees the network go from both pools", PATIENCE, || {

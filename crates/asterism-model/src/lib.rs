@@ -4,135 +4,133 @@
 //! ordered and stored. [`NetworkState`] is what the controllers agree on through Raft;
 //! [`NetworkState::apply`] is the only way to change it, and gives the same answer on every replica.
 //!
-//! Reading order: [`id`], [`pool`], [`network`], [`topology`] (what is agreed on), [`command`] and [`apply`]
-//! (how it changes), then [`target`], [`observed`], [`diff`], [`fence`] and [`state_version`] (what is done
-//! with it on a host), [`inventory`] and [`pool_objects`] (the same of a pool).
+//! Each folder imports only from those above it in this table, and never through this file.
+//! `tests/layers.rs` checks that.
+//!
+//! | folder | content | start at |
+//! |---|---|---|
+//! | `base` | ids, names, addresses and text | [`id`] |
+//! | `state` | what is replicated: pools, networks, chosen centers, history, commands | [`state`], [`network`] |
+//! | `changes` | how a command or a configuration file changes the state | [`apply`] |
+//! | `storage` | the bytes of the log, of snapshots and of backups | [`stored`] |
+//! | `switch` | the rows that a host should have, those it has, and the difference | [`target`] |
+//! | `pool_objects` | the objects that an XCP-ng pool should have and has, and the calls | [`pool_objects`] |
 
-mod access;
-pub mod address;
-pub mod adoption;
-pub mod alarms;
-pub mod apply;
-pub mod audit;
-pub mod backoff;
-pub mod backup;
-mod bfd_address;
-pub mod caller;
-pub mod clocks;
-pub mod command;
-pub mod config;
-mod deleted;
-pub mod diff;
-pub mod encryption;
-pub mod endpoint;
-pub mod error_text;
-pub mod event;
-pub mod exclusions;
-pub mod fence;
-pub mod firewall;
-pub mod firewall_rows;
-pub mod gateway;
-pub mod gateway_bridge;
-pub mod hex;
-pub mod history;
-pub mod id;
-mod indexed;
-pub mod invariant;
-pub mod inventory;
-pub mod left_out;
-pub mod level;
-pub mod membership;
-pub mod name;
-pub mod network;
-pub mod observed;
-pub mod ovs_version;
-pub mod pasted;
-pub mod path_bridge;
-pub mod pool;
-mod pool_call;
-mod pool_link;
+mod base;
+mod changes;
 pub mod pool_objects;
-pub mod pool_report;
-pub mod problem;
-pub mod refusal;
-pub mod revalidator;
-pub mod role_text;
-pub mod secret;
-pub mod session;
-pub mod settings;
-pub mod shared;
 pub mod state;
-pub mod state_version;
-pub mod stored;
-pub mod target;
-pub mod text;
-mod text_map;
-pub mod topology;
-pub mod trunk;
-pub mod tunnel_kind;
-pub mod unseen;
-pub mod vlan_probe;
-pub mod xapi;
+mod storage;
+mod switch;
 
-pub use access::{CertificateHolder, KnownCertificate, StoredToken};
-pub use address::{AddressError, HostPort, Machine};
-pub use adoption::{AdoptedNetwork, AdoptedPoolSpec, Adoption, AdoptionSpec};
-pub use audit::{AuditEntry, AuditResult};
-pub use backoff::Backoff;
-pub use bfd_address::{BfdAddress, BfdAddresses, BfdFilter, BfdSecret};
-pub use caller::{AccessRole, Caller};
-pub use command::{
-    Command, Effect, HostChange, HostRef, HostSpec, NetworkChange, NetworkSpec, Operation,
-    PoolAttachmentSpec, Reply, RequestId, TransportChange,
+/// A gateway from a private network to a VLAN: what an operator asks for, and its rows on a host.
+pub mod gateway {
+    pub use crate::{state::networks::gateway::*, switch::gateway_rows::*};
+}
+
+/// Shared tunnels (ADR 50). A *trunk* is a hidden network that has the tunnels, and its *members* are VLANs
+/// in it.
+pub mod trunk {
+    pub use crate::{state::networks::trunk::*, switch::trunk_link::*};
+}
+
+// Other crates name modules and the main items without their folders.
+pub use base::{
+    address, backoff, endpoint, error_text, hex, id, name, ovs_version, pasted, problem, shared, text,
+};
+pub use changes::{apply, config};
+pub use state::{
+    cluster::{caller, clocks, level, membership, secret, session, settings},
+    invariant,
+    networks::{adoption, encryption, exclusions, firewall, left_out, network, topology, unseen},
+    pools::{inventory, pool, pool_report, xapi},
+    records::{alarms, audit, event, history, role_text},
+    requests::{command, refusal},
+};
+pub use storage::{backup, stored};
+pub use switch::{
+    diff, fence, firewall_rows, gateway_bridge, observed, path_bridge, revalidator, state_version, target,
+    tunnel_kind, vlan_probe,
+};
+
+pub use base::{
+    address::{AddressError, HostPort, Machine},
+    backoff::Backoff,
+    endpoint::OvsdbEndpoint,
+    error_text::chain,
+    id::{ClusterId, DirectoryId, HostId, NetworkId, NodeId, PoolId, RowUuid, SessionId, XapiUuid},
+    name::{Name, NameError, TransportName},
+    ovs_version::OvsVersion,
+    shared::Shared,
 };
 pub use compact_str::CompactString;
-pub use deleted::DeletedNetwork;
-pub use diff::{
-    Beacon, BridgeChange, BridgeClaim, BridgeRelease, BridgeRemoval, HostDiff, InterfaceChange, PortAddition,
-    PortChange, PortClaim, PortRelease, PortRemoval,
-};
-pub use encryption::{Authentication, EncryptionObstacle, Guard, IpsecDaemon, Protection, SecretId};
-pub use endpoint::OvsdbEndpoint;
-pub use error_text::chain;
-pub use event::{Event, EventKind, HostReport, TimelineCause};
-pub use fence::{Fence, Outcome, Stamp, StoredFence};
-pub use gateway::{ConfirmedVlan, Gateway, SiteBridge, SiteInterface, TargetVlan, VlanPlace, VlanPort};
-pub use id::{ClusterId, DirectoryId, HostId, NetworkId, NodeId, PoolId, RowUuid, SessionId, XapiUuid};
-pub use inventory::{HostInventory, PoolInventory, SiteNetwork, XapiHost};
-pub use left_out::LeftOut;
-pub use level::FeatureLevel;
-pub use membership::{Invitation, MemberChange, MemberEvent, MemberRole, Membership, Readmission};
-pub use name::{Name, NameError, TransportName};
-pub use network::{Detection, Encapsulation, PoolAttachment, PrivateNetwork, Resilience, Shape, Vni};
-pub use observed::{
-    BfdState, BridgeSettings, ForeignTunnel, ObservedBridge, ObservedGuest, ObservedHost, ObservedInterface,
-    ObservedPort, PluginPort, PoolBridge,
-};
-pub use ovs_version::OvsVersion;
-pub use pool::{Datapath, ETHERNET_MTU, Host, Pool, Transport, Uplinks};
-pub use pool_call::{CallOutcome, PoolCall};
-pub use pool_link::PoolLink;
 pub use pool_objects::{
     ObjectRef, ObservedAuthority, ObservedController, ObservedPool, ObservedPoolHost, ObservedPoolNetwork,
     ObservedTransport, ObservedTunnel, ObservedVm, PluginNetwork, PoolAdoption, PoolNetworkKey,
     PoolProtection, PoolTarget, TargetPoolNetwork, TunnelStatus, VmKind,
+    pool_call::{CallOutcome, PoolCall},
 };
-pub use pool_report::{PoolAuthority, PoolReport};
-pub use refusal::{Listing, Refusal};
-pub use secret::{ReencryptedSecret, SealedSecret, SecretOwner};
-pub use settings::{ClusterSettings, Mode, SettingsChange};
-pub use shared::Shared;
-pub use state::{ClusterIdentity, NetworkState, Timestamp};
-pub use state_version::StateVersion;
-pub use stored::{StoredError, decode_command, decode_state, encode_command, encode_state};
-pub use target::{
-    Bfd, BondMode, BridgeAdoption, BridgeOwner, HostTarget, PortRole, TargetBridge, TargetPort, Tunnel,
+pub use state::{
+    ClusterIdentity, NetworkState, Timestamp,
+    cluster::{
+        access::{CertificateHolder, KnownCertificate, StoredToken},
+        caller::{AccessRole, Caller},
+        level::FeatureLevel,
+        membership::{Invitation, MemberChange, MemberEvent, MemberRole, Membership, Readmission},
+        secret::{ReencryptedSecret, SealedSecret, SecretOwner},
+        settings::{ClusterSettings, Mode, SettingsChange},
+    },
+    networks::{
+        adoption::{AdoptedNetwork, AdoptedPoolSpec, Adoption, AdoptionSpec},
+        bfd_address::{BfdAddress, BfdAddresses, BfdFilter, BfdSecret},
+        deleted::DeletedNetwork,
+        encryption::{Authentication, EncryptionObstacle, Guard, IpsecDaemon, Protection, SecretId},
+        gateway::{ConfirmedVlan, Gateway},
+        guest::ObservedGuest,
+        left_out::LeftOut,
+        network::{Detection, Encapsulation, PoolAttachment, PrivateNetwork, Resilience, Shape, Vni},
+        topology::{
+            Cause, Choice, DirectedKeys, Drain, DrainExtent, NextCenter, NextPool, Rank, Star, StarPlan,
+            Topology, TopologyPlan, Wiring,
+        },
+        trunk::{SharedEvent, TunnelMode},
+    },
+    pools::{
+        inventory::{HostInventory, PoolInventory, SiteNetwork, XapiHost},
+        pool::{Datapath, ETHERNET_MTU, Host, Pool, Transport, Uplinks},
+        pool_link::PoolLink,
+        pool_report::{PoolAuthority, PoolReport},
+        xapi::{CertificateFingerprint, Management, XapiAccess, XapiAddress, XapiPool, XapiTrust},
+    },
+    records::{
+        audit::{AuditEntry, AuditResult},
+        event::{Event, EventKind, HostReport, TimelineCause},
+    },
+    requests::{
+        command::{
+            Command, Effect, HostChange, HostRef, HostSpec, NetworkChange, NetworkSpec, Operation,
+            PoolAttachmentSpec, Reply, RequestId, TransportChange,
+        },
+        refusal::{Listing, Refusal},
+    },
 };
-pub use text_map::TextMap;
-pub use topology::{
-    Cause, Choice, DirectedKeys, Drain, DrainExtent, NextCenter, NextPool, Rank, Star, StarPlan, Topology,
-    TopologyPlan, Wiring,
+pub use storage::stored::{StoredError, decode_command, decode_state, encode_command, encode_state};
+pub use switch::{
+    diff::{
+        Beacon, BridgeChange, BridgeClaim, BridgeRelease, BridgeRemoval, HostDiff, InterfaceChange,
+        PortAddition, PortChange, PortClaim, PortRelease, PortRemoval,
+    },
+    fence::{Fence, Outcome, Stamp, StoredFence},
+    gateway_rows::{SiteBridge, SiteInterface, TargetVlan, VlanPlace, VlanPort},
+    observed::{
+        BfdState, BridgeSettings, ForeignTunnel, ObservedBridge, ObservedHost, ObservedInterface,
+        ObservedPort, PluginPort, PoolBridge,
+    },
+    state_version::StateVersion,
+    target::{
+        Bfd, BondMode, BridgeAdoption, BridgeOwner, HostTarget, PortRole, TargetBridge, TargetPort, Tunnel,
+    },
+    text_map::TextMap,
+    trunk_link::{LinkEnd, Qinq, TrunkLink},
+    tunnel_kind::TunnelKind,
 };
-pub use trunk::{LinkEnd, Qinq, SharedEvent, TrunkLink, TunnelMode};
-pub use tunnel_kind::TunnelKind;
-pub use xapi::{CertificateFingerprint, Management, XapiAccess, XapiAddress, XapiPool, XapiTrust};

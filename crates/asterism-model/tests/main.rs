@@ -4,6 +4,7 @@
 
 mod apply;
 mod laws;
+mod layers;
 mod purity;
 mod release;
 mod stored;

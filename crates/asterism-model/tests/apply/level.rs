@@ -46,19 +46,20 @@ const RAISES: &str = "RaiseLevel";
 
 #[test]
 fn every_operation_that_older_versions_do_not_know_has_a_gate() {
-    let declared = crate::stored::variants_of(include_str!("../../src/command.rs"), "Operation");
+    let declared =
+        crate::stored::variants_of(include_str!("../../src/state/requests/command.rs"), "Operation");
     let known: BTreeSet<String> = OF_LEVEL_1.iter().chain(&[RAISES]).map(|name| (*name).to_owned()).collect();
     assert!(known.is_subset(&declared), "{known:?}");
-    let gates = include_str!("../../src/level.rs");
+    let gates = include_str!("../../src/state/cluster/level.rs");
     for newer in declared.difference(&known) {
         let gate = format!("Operation::{newer}");
-        assert!(gates.contains(&gate), "{newer}: add a line to FEATURES of src/level.rs");
+        assert!(gates.contains(&gate), "{newer}: add a line to FEATURES of src/state/cluster/level.rs");
     }
 }
 
 #[test]
 fn no_gate_is_declared_outside_the_list_of_features() {
-    let lines = include_str!("../../src/level.rs").lines();
+    let lines = include_str!("../../src/state/cluster/level.rs").lines();
     let constants = lines.filter_map(|line| Some(line.split_once("const ")?.1.split_once(':')?.0));
     assert_eq!(Vec::from_iter(constants), ["FIRST", "HIGHEST", "FEATURES", "$constant"]);
 }

@@ -244,7 +244,7 @@ fn the_audit_trail_keeps_the_wording_of_each_refusal() {
 #[test]
 fn there_is_a_case_of_every_refusal() {
     let met: BTreeSet<String> = cases().iter().map(|(_, refusal)| variant(refusal)).collect();
-    let all = variants_of(include_str!("../../src/refusal/mod.rs"), "Refusal");
+    let all = variants_of(include_str!("../../src/state/requests/refusal/mod.rs"), "Refusal");
     assert!(all.len() > 30, "{all:?}");
     assert_eq!(met, all);
 }

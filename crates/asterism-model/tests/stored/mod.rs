@@ -190,7 +190,7 @@ fn commands_of_version_1_are_read_and_written_byte_for_byte() {
 
 #[test]
 fn every_kind_of_operation_is_kept() {
-    let variants = variants_of(include_str!("../../src/command.rs"), "Operation");
+    let variants = variants_of(include_str!("../../src/state/requests/command.rs"), "Operation");
     let kept = BTreeSet::from_iter(COMMANDS.iter().map(|(_, line)| variant(&command_of(line).operation)));
     assert!(variants.len() >= 14);
     assert_eq!(kept, variants);
@@ -348,7 +348,7 @@ fn refusals_of_version_1_keep_their_text() {
 
 #[test]
 fn the_kept_states_have_every_kind_of_event() {
-    let variants = variants_of(include_str!("../../src/event.rs"), "EventKind");
+    let variants = variants_of(include_str!("../../src/state/records/event.rs"), "EventKind");
     let mut met = BTreeSet::new();
     for Kept { file, .. } in STATES {
         let state = decode_state(&kept(file)).unwrap();

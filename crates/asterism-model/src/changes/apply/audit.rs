@@ -1,0 +1,77 @@
+//! Records who changed what, with the same command that makes the change.
+
+use std::sync::Arc;
+
+use crate::{
+    changes::config::Before,
+    state::{
+        NetworkState,
+        cluster::caller::Caller,
+        records::audit::{AuditEntry, AuditResult, Described, MAX_AUDIT, MAX_STEPS},
+        requests::command::{Command, Operation, Reply},
+    },
+};
+
+impl NetworkState {
+    /// The resource of each step that gets an entry.
+    pub(super) fn before_audit(&self, command: &Command) -> Vec<Option<Before>> {
+        if command.caller.is_none() {
+            Vec::new()
+        } else if let Operation::Batch(batch) = &command.operation {
+            batch.steps.iter().take(MAX_STEPS).map(|step| Before::of(self, &step.operation)).collect()
+        } else {
+            vec![Before::of(self, &command.operation)]
+        }
+    }
+
+    /// Records an operator's command. Opening a session is no change, and before the cluster has a name there
+    /// is nothing to change.
+    pub(super) fn audit_change(&mut self, command: &Command, reply: &Reply, before: Vec<Option<Before>>) {
+        let Some(caller) = &command.caller else { return };
+        if self.cluster.is_none() || matches!(command.operation, Operation::OpenSession) {
+            return;
+        }
+        if let Operation::RecordDenied { method, subject, details } = &command.operation {
+            let described =
+                Described { operation: method.clone(), subject: subject.clone(), details: details.clone() };
+            self.add_audit_entry(caller, described, AuditResult::NotPermitted, None);
+        } else if let Operation::Batch(batch) = &command.operation {
+            let entries = Described::of_batch(batch, reply);
+            let summary = (entries.len() > before.len()).then_some(None);
+            let mut before = summary.into_iter().chain(before);
+            for described in entries {
+                self.add_audit_entry(caller, described, AuditResult::of(reply), before.next().flatten());
+            }
+        } else {
+            let before = before.into_iter().next().flatten();
+            self.add_audit_entry(caller, Described::of(&command.operation), AuditResult::of(reply), before);
+        }
+    }
+
+    fn add_audit_entry(
+        &mut self,
+        caller: &Caller,
+        described: Described,
+        result: AuditResult,
+        before: Option<Before>,
+    ) {
+        let before = before.filter(|_| matches!(result, AuditResult::Applied { .. }));
+        let difference = before.map(|before| before.difference(self)).unwrap_or_default();
+        let Described { operation, subject, details } = described;
+        self.last_audit = self.last_audit.saturating_add(1);
+        let (sequence, at, caller) = (self.last_audit, self.clock, caller.clone());
+        self.audit.push_back(Arc::new(AuditEntry {
+            sequence,
+            at,
+            caller,
+            operation,
+            subject,
+            details,
+            difference,
+            result,
+        }));
+        while self.audit.len() > MAX_AUDIT {
+            self.audit.pop_front();
+        }
+    }
+}

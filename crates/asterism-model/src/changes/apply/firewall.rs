@@ -1,0 +1,71 @@
+//! Changes a network's firewall, and records its members.
+
+use super::Applied;
+use crate::{
+    base::id::{HostId, NetworkId},
+    state::{
+        NetworkState,
+        cluster::level::FeatureLevel,
+        networks::firewall::{FirewallChange, MAX_MEMBERS, MemberReport},
+        records::event::EventKind,
+        requests::{command::Effect, refusal::Refusal},
+    },
+};
+
+impl NetworkState {
+    pub(super) fn change_firewall(&mut self, change: &FirewallChange) -> Applied {
+        let mut network = self.find_held_network(&change.network)?.clone();
+        let before = network.policy().map(|policy| &**policy);
+        let after = change
+            .applied_to(before)
+            .map_err(|problem| Refusal::Firewall { network: network.name.clone(), problem })?;
+        if after.as_ref() != before {
+            let firewall = network.firewall.take().unwrap_or_default();
+            network.firewall = after.map(|policy| firewall.with_policy(policy));
+            network.revision = self.bump();
+            self.record(EventKind::NetworkUpdated { network: network.name.clone() });
+            self.networks.insert(network.id, network);
+        }
+        Ok(Effect::Done)
+    }
+
+    /// The revision stays, since no plan and no row depends on members.
+    pub(super) fn record_members(&mut self, report: &MemberReport) -> Applied {
+        self.require_epoch(report.epoch)?;
+        let mut moves = Vec::new();
+        for (id, changes) in &report.networks {
+            let Some(network) = self.networks.get_mut(id) else { continue };
+            let name = network.name.clone();
+            let Some(firewall) = network.firewall.as_mut() else { continue };
+            firewall.is_ready |= report.ready.contains(id);
+            for (mac, member) in changes {
+                if let (Some(old), Some(new)) = (firewall.members.remove(mac), member)
+                    && old.vm != new.vm
+                {
+                    let (from, to) = (old.label().to_owned(), new.label().to_owned());
+                    moves.push(EventKind::MacAddressMoved { network: name.clone(), mac: *mac, from, to });
+                }
+                if let Some(member) = member.as_ref().filter(|_| firewall.members.len() < MAX_MEMBERS) {
+                    firewall.members.insert(*mac, member.clone());
+                }
+            }
+        }
+        if self.level >= FeatureLevel::FIREWALL_EVENTS {
+            moves.into_iter().for_each(|event| self.record(event));
+        }
+        Ok(Effect::Done)
+    }
+
+    pub(super) fn record_lost_rules(&mut self, epoch: u64, network: NetworkId, host: HostId) -> Applied {
+        self.require_epoch(epoch)?;
+        if let (Some(network), Some(host)) = (self.networks.get(&network), self.hosts.get(&host)) {
+            let pool = self.pool_name(host.pool);
+            self.record(EventKind::FirewallRulesLost {
+                network: network.name.clone(),
+                pool,
+                host: host.name.clone(),
+            });
+        }
+        Ok(Effect::Done)
+    }
+}

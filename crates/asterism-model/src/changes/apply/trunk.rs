@@ -1,0 +1,140 @@
+//! Puts each network with shared tunnels into the trunk for its pools and settings.
+//!
+//! Operations change only networks. Trunks follow after the whole operation, so a batch that changes all
+//! members alike changes their trunk in place.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::MIN_MTU;
+use crate::{
+    base::{id::NetworkId, short_ids::MAX_ID},
+    state::{
+        NetworkState,
+        networks::{
+            gateway::Gateway,
+            network::PrivateNetwork,
+            trunk::{FIRST_ID, TunnelMode, block_of},
+        },
+    },
+};
+
+impl NetworkState {
+    /// The networks with ids above `last_known` are new.
+    pub(super) fn regroup(&mut self, last_known: u32) {
+        if self.is_grouped() {
+            return;
+        }
+        let networks = self.networks.clone();
+        let mut former: BTreeMap<NetworkId, Vec<NetworkId>> = BTreeMap::new();
+        let mut groups: BTreeMap<_, Vec<NetworkId>> = BTreeMap::new();
+        let mut leaving = Vec::new();
+        for network in networks.values() {
+            if network.tunnels == TunnelMode::Shared {
+                groups.entry((block_of(network.id), settings(network))).or_default().push(network.id);
+                network.trunk.into_iter().for_each(|it| former.entry(it).or_default().push(network.id));
+            } else if network.trunk.is_some() {
+                leaving.push(network.id);
+            }
+        }
+        let mut used = BTreeSet::new();
+        for members in groups.values() {
+            let records = || members.iter().filter_map(|id| networks.get(id));
+            let Some(oldest) = records().next() else { continue };
+            let theirs = || records().filter_map(|member| member.trunk);
+            let fits =
+                |id: &NetworkId| self.trunks.get(id).is_some_and(|it| settings(it) == settings(oldest));
+            let has_no_others = |id: &NetworkId| {
+                former.get(id).into_iter().flatten().all(|it| members.binary_search(it).is_ok())
+            };
+            let kept =
+                theirs().find(fits).or_else(|| BTreeSet::from_iter(theirs()).into_iter().find(has_no_others));
+            let trunk = self.put_trunk(kept, oldest, last_known);
+            used.insert(trunk);
+            members.iter().for_each(|member| self.move_network(*member, Some(trunk)));
+        }
+        leaving.into_iter().for_each(|network| self.move_network(network, None));
+        self.trunks.retain(|id, _| used.contains(id));
+        let owners = BTreeSet::from_iter(self.tunnel_owners().map(|owner| owner.id));
+        self.topologies.retain(|id, _| owners.contains(id));
+    }
+
+    /// Whether each network is in the right trunk or in none, and each trunk has members.
+    pub(crate) fn is_grouped(&self) -> bool {
+        let mut oldest = BTreeMap::new();
+        let all_fit = self.networks.values().all(|network| {
+            let Some(id) = network.trunk else { return network.tunnels == TunnelMode::Own };
+            let oldest = *oldest.entry(id).or_insert(network);
+            network.tunnels == TunnelMode::Shared
+                && block_of(network.id) == block_of(oldest.id)
+                && self
+                    .trunks
+                    .get(&id)
+                    .is_some_and(|it| it.name == oldest.name && settings(it) == settings(network))
+        });
+        all_fit && oldest.len() == self.trunks.len()
+    }
+
+    /// Gives a trunk the name and settings of its oldest member. Without an id, the trunk is new.
+    fn put_trunk(&mut self, id: Option<NetworkId>, oldest: &PrivateNetwork, last_known: u32) -> NetworkId {
+        let known = id.and_then(|id| self.trunks.get(&id));
+        let revision =
+            known.filter(|it| settings(it) == settings(oldest)).map_or(self.revision, |it| it.revision);
+        let id = id.unwrap_or_else(|| {
+            // No trunk has had the number of a new network.
+            let mut number = if oldest.id.0 > last_known { oldest.id } else { self.take_number() };
+            let id = |number: NetworkId| NetworkId(FIRST_ID + number.0 % (MAX_ID - FIRST_ID));
+            while self.trunks.contains_key(&id(number)) {
+                number = self.take_number();
+            }
+            id(number)
+        });
+        let trunk = PrivateNetwork {
+            id,
+            description: String::new(),
+            mtu: MIN_MTU,
+            tunnels: TunnelMode::Own,
+            trunk: None,
+            vni_number: None,
+            firewall: None,
+            gateway: oldest.gateway.as_ref().map(|gateway| Gateway {
+                pool: gateway.pool.clone(),
+                bridge: String::new(),
+                vlan: None,
+                allow_unencrypted: false,
+                confirmed: None,
+            }),
+            revision,
+            ..oldest.clone()
+        };
+        self.trunks.insert(id, trunk);
+        id
+    }
+
+    fn move_network(&mut self, id: NetworkId, trunk: Option<NetworkId>) {
+        // A host that missed changes may still have the network's earlier tunnels, in another shape.
+        let vni_number = trunk.is_none().then(|| self.take_number());
+        if let Some(network) = self.networks.get_mut(&id).filter(|network| network.trunk != trunk) {
+            (network.trunk, network.vni_number, network.revision) = (trunk, vni_number, self.revision);
+        }
+    }
+
+    /// An id that no network will have.
+    fn take_number(&mut self) -> NetworkId {
+        self.last_network = self.last_network.saturating_add(1);
+        NetworkId(self.last_network)
+    }
+}
+
+impl PrivateNetwork {
+    /// Networks for which this is equal can share tunnels.
+    pub fn tunnel_settings(&self) -> impl Ord {
+        settings(self)
+    }
+}
+
+/// Everything that decides about a network's tunnels and centers.
+fn settings(network: &PrivateNetwork) -> impl Ord {
+    let PrivateNetwork { pools, preferred_pool, encapsulation, shape, resilience, detection, .. } = network;
+    let gateway_pool = network.gateway.as_ref().map(|gateway| &gateway.pool);
+    (pools, preferred_pool, encapsulation, shape, resilience, detection, network.ipsec(), gateway_pool)
+}

@@ -1,0 +1,85 @@
+//! Secrets in the replicated state. They are encrypted with the cluster key, which is never in the log.
+//!
+//! The daemon encrypts and decrypts them (`asterismd/src/keys/secrets.rs`). The state knows the owner and the
+//! key of each. **A new kind of secret** needs a variant of [`SecretOwner`] and a line in
+//! [`NetworkState::secrets`] and in `secrets_mut`; key rotation then covers it.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    base::id::XapiUuid,
+    state::{NetworkState, pools::xapi::Management},
+};
+
+/// An encrypted secret, as stored in the log.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SealedSecret {
+    /// The id of the cluster key that decrypts the secret.
+    pub key: String,
+    /// Nonce, ciphertext and tag, in hexadecimal.
+    pub sealed: String,
+}
+
+impl fmt::Debug for SealedSecret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "sealed with {}", self.key)
+    }
+}
+
+/// The owner and purpose of a secret.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SecretOwner {
+    /// The password for the XAPI of the pool with this uuid.
+    XapiPassword(XapiUuid),
+    /// The secret from which the keys of encrypted networks are derived.
+    Tunnels,
+    /// The URL of a webhook.
+    Webhook,
+}
+
+impl SecretOwner {
+    /// The associated data of the encryption. A secret that is copied to another owner can't be decrypted.
+    ///
+    /// It is unique for each owner: a pool's password has the 16 bytes of the uuid alone, as in the first
+    /// version; every other kind begins with its name and a zero, and is longer.
+    pub fn authenticated(self) -> Vec<u8> {
+        match self {
+            Self::XapiPassword(pool) => pool.0.to_be_bytes().to_vec(),
+            Self::Tunnels => b"tunnels of encrypted networks\0".to_vec(),
+            Self::Webhook => b"the URL of a webhook\0".to_vec(),
+        }
+    }
+}
+
+/// A secret before and after a rotation of the cluster key.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReencryptedSecret {
+    pub before: SealedSecret,
+    pub after: SealedSecret,
+}
+
+impl NetworkState {
+    /// The key that secrets are sealed with, by its id; absent as long as none was ever chosen.
+    pub fn secrets_key(&self) -> Option<&str> {
+        self.secrets_key.as_deref()
+    }
+
+    /// Every secret there is.
+    pub fn secrets(&self) -> impl Iterator<Item = (SecretOwner, &SealedSecret)> {
+        let pools = self.pools.values().filter_map(|pool| pool.xapi());
+        let passwords = pools.map(|xapi| (SecretOwner::XapiPassword(xapi.uuid), &xapi.access.password));
+        let urls = self.webhooks.values().map(|it| (SecretOwner::Webhook, &it.receiver.secret));
+        passwords.chain(urls).chain(self.tunnel_secret.as_ref().map(|secret| (SecretOwner::Tunnels, secret)))
+    }
+
+    pub(crate) fn secrets_mut(&mut self) -> impl Iterator<Item = &mut SealedSecret> {
+        let pools = self.pools.values_mut().filter_map(|pool| match &mut pool.management {
+            Management::Xapi(xapi) => Some(xapi),
+            Management::Static => None,
+        });
+        let urls = self.webhooks.values_mut().map(|it| &mut it.receiver.secret);
+        pools.map(|xapi| &mut xapi.access.password).chain(urls).chain(self.tunnel_secret.as_mut())
+    }
+}

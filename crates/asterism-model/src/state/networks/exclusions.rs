@@ -1,0 +1,157 @@
+//! The options of a network that exclude each other. Refusals and the manual both come from this table.
+
+use crate::state::{
+    NetworkState,
+    cluster::level::FeatureLevel,
+    networks::{
+        network::{Encapsulation, PrivateNetwork, Shape},
+        trunk::TunnelMode,
+    },
+    pools::pool::{Host, Pool},
+    requests::refusal::Refusal,
+};
+
+/// A choice for a network, or a property of its hosts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
+pub enum NetworkOption {
+    #[strum(to_string = "shared tunnels")]
+    SharedTunnels,
+    #[strum(to_string = "a fixed VNI")]
+    FixedVni,
+    #[strum(to_string = "a gateway")]
+    Gateway,
+    #[strum(to_string = "a mesh")]
+    Mesh,
+    #[strum(to_string = "encryption")]
+    Encryption,
+    #[strum(to_string = "Geneve")]
+    Geneve,
+    #[strum(to_string = "a network adopted from Xen Orchestra")]
+    Adopted,
+    #[strum(to_string = "a host behind NAT")]
+    Nat,
+    #[strum(to_string = "GRE over IPv6")]
+    GreOverIpv6,
+    #[strum(to_string = "an XCP-ng pool")]
+    XapiPool,
+}
+
+#[derive(Debug)]
+pub struct Exclusion {
+    /// The one that is refused.
+    pub option: NetworkOption,
+    pub other: NetworkOption,
+    /// The audit trail replicates refusals, so a change of this text needs a feature level.
+    pub why: &'static str,
+    pub holds_at: fn(FeatureLevel) -> bool,
+}
+
+/// The reason of the one exclusion that a feature level has ended.
+pub const UNSHARED_GATEWAY: &str = "a gateway needs a root and a standby of its own";
+
+/// The first one that applies to an option is reported.
+pub const EXCLUSIONS: &[Exclusion] = {
+    use NetworkOption::{
+        Adopted, Encryption, FixedVni, Gateway, Geneve, GreOverIpv6, Mesh, Nat, SharedTunnels, XapiPool,
+    };
+    &[
+        exclude(SharedTunnels, Adopted, "an adopted network keeps the tunnels of Xen Orchestra"),
+        exclude(
+            SharedTunnels,
+            FixedVni,
+            "it has a fixed VNI, but shared tunnels have one VNI for all networks",
+        ),
+        Exclusion {
+            holds_at: |level| level < FeatureLevel::SHARED_GATEWAYS,
+            ..exclude(SharedTunnels, Gateway, UNSHARED_GATEWAY)
+        },
+        exclude(Gateway, Mesh, "a mesh has no root to join to the VLAN; use `--shape stars`"),
+        exclude(Gateway, Adopted, "an adopted network keeps the tunnels of Xen Orchestra; create a new one"),
+        exclude(Mesh, Adopted, "an adopted network keeps its shape"),
+        exclude(Encryption, Adopted, "an adopted network keeps the tunnels of Xen Orchestra"),
+        exclude(Encryption, Nat, "IPsec through NAT is not supported"),
+        Exclusion {
+            holds_at: |level| level >= FeatureLevel::GRE_OVER_IPV6,
+            ..exclude(Encryption, GreOverIpv6, "Open vSwitch sets up no IPsec for it; use VXLAN or Geneve")
+        },
+        exclude(Geneve, XapiPool, "XAPI knows only VXLAN and GRE"),
+    ]
+};
+
+const fn exclude(option: NetworkOption, other: NetworkOption, why: &'static str) -> Exclusion {
+    Exclusion { option, other, why, holds_at: |_| true }
+}
+
+/// What is checked together with a network.
+#[derive(Clone, Copy)]
+pub(crate) enum Part<'a> {
+    Settings,
+    Host(&'a Host),
+    Pool(&'a Pool),
+}
+
+impl NetworkOption {
+    fn is_used(self, network: &PrivateNetwork, part: Part<'_>) -> bool {
+        let transport = if let Part::Host(host) = part { network.transport_of(host) } else { None };
+        match self {
+            Self::SharedTunnels => network.tunnels == TunnelMode::Shared,
+            Self::FixedVni => network.requested_vni.is_some(),
+            Self::Gateway => network.gateway.is_some(),
+            Self::Mesh => network.shape == Shape::Mesh,
+            Self::Encryption => network.is_encrypted,
+            Self::Geneve => !network.encapsulation.is_known_to_xapi(),
+            Self::Adopted => network.adoption.is_some(),
+            Self::Nat => transport.is_some_and(|transport| transport.outside.is_some()),
+            Self::GreOverIpv6 => {
+                network.encapsulation == Encapsulation::Gre
+                    && transport.is_some_and(|transport| transport.address.is_ipv6())
+            }
+            Self::XapiPool => matches!(part, Part::Pool(pool) if pool.xapi().is_some()),
+        }
+    }
+}
+
+impl NetworkState {
+    /// Whether the network's other settings allow shared tunnels.
+    pub fn can_share(&self, network: &PrivateNetwork) -> bool {
+        self.exclusion(NetworkOption::SharedTunnels, network, Part::Settings).is_none()
+    }
+
+    /// Refuses a network that has this option, and another one that excludes it.
+    pub(crate) fn check_option(
+        &self,
+        option: NetworkOption,
+        network: &PrivateNetwork,
+        part: Part<'_>,
+    ) -> Result<(), Refusal> {
+        let found = self.exclusion(option, network, part).filter(|_| option.is_used(network, part));
+        let Some(&Exclusion { other, why, .. }) = found else { return Ok(()) };
+        let (encapsulation, network) = (network.encapsulation, network.name.clone());
+        Err(match (option, other, part) {
+            (_, NetworkOption::Nat, Part::Host(host)) => {
+                Refusal::NatNotEncrypted { network, host: self.host_ref(host) }
+            }
+            (_, NetworkOption::GreOverIpv6, Part::Host(host)) => {
+                Refusal::GreOverIpv6NotEncrypted { network, host: self.host_ref(host) }
+            }
+            (_, NetworkOption::XapiPool, Part::Pool(pool)) => {
+                Refusal::EncapsulationUnknownToXapi { pool: pool.name.clone(), encapsulation }
+            }
+            (NetworkOption::Encryption, ..) => Refusal::AdoptedNotEncrypted { network },
+            (NetworkOption::Mesh, ..) => Refusal::AdoptedShape { network },
+            (NetworkOption::Gateway, ..) => Refusal::GatewayImpossible { network, why: why.into() },
+            _ => Refusal::CannotShare { network, why: why.into() },
+        })
+    }
+
+    fn exclusion(
+        &self,
+        option: NetworkOption,
+        network: &PrivateNetwork,
+        part: Part<'_>,
+    ) -> Option<&Exclusion> {
+        EXCLUSIONS.iter().find(|row| {
+            row.option == option && (row.holds_at)(self.level) && row.other.is_used(network, part)
+        })
+    }
+}

@@ -1,0 +1,125 @@
+//! The firewall of a network: the [`Policy`] that an operator wrote, and the VMs that it applies to.
+
+mod edit;
+mod limits;
+mod members;
+mod policy;
+mod selector;
+mod service;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+pub use self::{
+    edit::{Edit, FirewallChange},
+    limits::{Limits, LimitsChange},
+    members::{Admission, MAX_MEMBERS, MAX_TAGS, Member, MemberReport},
+    policy::{
+        Action, FailMode, FirewallMode, MAX_BYTES, MAX_ENDS, MAX_ENTRIES, MAX_FURTHER_MACS, MAX_PORT_BLOCKS,
+        MAX_RULES, Policy, Rule,
+    },
+    selector::{End, MAX_LABEL, Mac, Prefix, Selector},
+    service::{PortRange, Service},
+};
+use crate::{base::shared::Shared, state::networks::network::PrivateNetwork};
+
+/// Stores a type as its text, so that every interface reads it with `FromStr`.
+macro_rules! text_form {
+    ($type:ty, $description:literal) => {
+        impl serde::Serialize for $type {
+            fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                serializer.collect_str(self)
+            }
+        }
+
+        impl<'de> serde::Deserialize<'de> for $type {
+            fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+                <String as serde::Deserialize>::deserialize(deserializer)?
+                    .parse()
+                    .map_err(serde::de::Error::custom)
+            }
+        }
+
+        impl schemars::JsonSchema for $type {
+            fn schema_name() -> std::borrow::Cow<'static, str> {
+                concat!("Firewall", stringify!($type)).into()
+            }
+
+            fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+                schemars::json_schema!({ "type": "string", "description": $description })
+            }
+        }
+
+        impl std::fmt::Debug for $type {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                std::fmt::Display::fmt(self, f)
+            }
+        }
+    };
+}
+use text_form;
+
+/// The number under which switches count a rule's hits: 1 to [`MAX_RULE_ID`]. A rule keeps it when it moves
+/// in the list, and gets a new one when it changes.
+pub type RuleId = u32;
+
+pub const MAX_RULE_ID: RuleId = 0x00ff_ffff;
+
+/// Its large parts are shared between copies of the state.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Firewall {
+    policy: Shared<Policy>,
+    /// In the order of the rules.
+    rule_ids: Shared<Vec<RuleId>>,
+    last_rule: RuleId,
+    /// The one VM that may use each MAC address.
+    pub members: Shared<BTreeMap<Mac, Member>>,
+    /// A leader has recorded the members. Before that, rules that name VMs would match none.
+    pub is_ready: bool,
+}
+
+impl Firewall {
+    /// A firewall that is ready. The policy is not checked.
+    pub fn new(policy: Policy, members: BTreeMap<Mac, Member>) -> Self {
+        Self { members: members.into(), is_ready: true, ..Self::default() }.with_policy(policy)
+    }
+
+    pub fn policy(&self) -> &Shared<Policy> {
+        &self.policy
+    }
+
+    /// The rules in their order.
+    pub fn rules(&self) -> impl Iterator<Item = (RuleId, &Rule)> {
+        self.rule_ids.iter().copied().zip(&self.policy.rules)
+    }
+
+    /// The same members under another policy. Unchanged rules keep their ids.
+    #[must_use]
+    pub fn with_policy(&self, policy: Policy) -> Self {
+        let known: BTreeMap<&Rule, RuleId> = self.rules().map(|(id, rule)| (rule, id)).collect();
+        let taken: BTreeSet<RuleId> = self.rule_ids.iter().copied().collect();
+        let mut last_rule = self.last_rule;
+        let mut next_id = || loop {
+            last_rule = last_rule % MAX_RULE_ID + 1;
+            if !taken.contains(&last_rule) {
+                break last_rule;
+            }
+        };
+        let rule_ids =
+            policy.rules.iter().map(|rule| known.get(rule).copied().unwrap_or_else(&mut next_id)).collect();
+        Self { policy: policy.into(), rule_ids, last_rule, ..self.clone() }
+    }
+}
+
+impl PrivateNetwork {
+    /// The policy of its firewall, in any mode.
+    pub fn policy(&self) -> Option<&Shared<Policy>> {
+        self.firewall.as_ref().map(Firewall::policy)
+    }
+
+    /// The firewall that hosts get: one in mode `audit` or `enforce`.
+    pub fn active_firewall(&self) -> Option<&Firewall> {
+        self.firewall.as_ref().filter(|firewall| firewall.policy.mode != FirewallMode::Off)
+    }
+}

@@ -1,0 +1,228 @@
+//! How a policy names VMs and addresses.
+
+use std::{
+    fmt,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr},
+    str::FromStr,
+};
+
+use super::text_form;
+use crate::{base::name::Name, state::requests::scalars::Scalar as _};
+
+/// The longest name or tag of a VM that a selector can have, in bytes. Longer ones are cut in pictures.
+pub const MAX_LABEL: usize = 200;
+
+const SELECTORS: &str =
+    "vm:NAME, tag:TAG, mac:ADDRESS, ip:PREFIX, an IP address, or a prefix such as 10.9.0.0/16";
+
+/// The MAC address of an interface.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Mac(pub [u8; 6]);
+
+impl Mac {
+    pub fn to_bits(self) -> u64 {
+        self.0.iter().fold(0, |bits, byte| (bits << 8) | u64::from(*byte))
+    }
+
+    /// Also true for the broadcast address.
+    pub fn is_multicast(self) -> bool {
+        self.0[0] & 1 == 1
+    }
+
+    /// Takes the lower 48 bits.
+    pub fn from_bits(bits: u64) -> Self {
+        let [_, _, bytes @ ..] = bits.to_be_bytes();
+        Self(bytes)
+    }
+}
+
+impl FromStr for Mac {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let byte = |part: &str| {
+            u8::from_str_radix(part, 16).ok().filter(|_| part.len() == 2 && !part.starts_with('+'))
+        };
+        let bytes: Option<Vec<u8>> = text.split([':', '-']).map(byte).collect();
+        let mac = bytes.and_then(|bytes| bytes.try_into().ok()).map(Self);
+        mac.filter(|mac| !mac.is_multicast() && mac.to_bits() != 0).ok_or_else(|| {
+            format!("`{text}` is not a VM's MAC address: expected a unicast one, such as 52:54:00:00:00:07")
+        })
+    }
+}
+
+impl fmt::Display for Mac {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.0.map(|byte| format!("{byte:02x}")).join(":"))
+    }
+}
+
+/// An IPv4 or IPv6 prefix without host bits. A single address is written without its length.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Prefix {
+    address: IpAddr,
+    length: u8,
+}
+
+impl Prefix {
+    /// The prefix around an address; `None` if the address has fewer bits.
+    pub fn new(address: IpAddr, length: u8) -> Option<Self> {
+        let host_bits = u32::from(Self::from(address).length.checked_sub(length)?);
+        let address = match address {
+            IpAddr::V4(it) => (it & Ipv4Addr::from_bits(u32::MAX.unbounded_shl(host_bits))).into(),
+            IpAddr::V6(it) => (it & Ipv6Addr::from_bits(u128::MAX.unbounded_shl(host_bits))).into(),
+        };
+        Some(Self { address, length })
+    }
+
+    pub fn address(self) -> IpAddr {
+        self.address
+    }
+
+    pub fn length(self) -> u8 {
+        self.length
+    }
+
+    /// Whether it has only multicast groups.
+    pub fn is_multicast(self) -> bool {
+        self.address.is_multicast() && self.length >= if self.address.is_ipv4() { 4 } else { 8 }
+    }
+
+    /// Whether an address, or all of a prefix, is in this one.
+    pub fn contains(self, other: impl Into<Self>) -> bool {
+        let other = other.into();
+        other.length >= self.length && Self::new(other.address, self.length) == Some(self)
+    }
+}
+
+impl From<IpAddr> for Prefix {
+    fn from(address: IpAddr) -> Self {
+        Self { address, length: if address.is_ipv4() { 32 } else { 128 } }
+    }
+}
+
+impl FromStr for Prefix {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let invalid = || {
+            format!(
+                "`{text}` is not an address or prefix: expected one like 10.9.0.7, 10.9.0.0/16 or fd00::/64"
+            )
+        };
+        let Some((address, length)) = text.split_once('/') else {
+            return text.parse::<IpAddr>().map(Self::from).map_err(|_| invalid());
+        };
+        let address: IpAddr = address.parse().map_err(|_| invalid())?;
+        let prefix =
+            u32::read(length).and_then(|it| Self::new(address, it.try_into().ok()?)).ok_or_else(invalid)?;
+        if prefix.address != address {
+            return Err(format!(
+                "`{text}` is ambiguous: expected the prefix {prefix} or the address {address}"
+            ));
+        }
+        Ok(prefix)
+    }
+}
+
+impl fmt::Display for Prefix {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { address, length } = *self;
+        if *self == Self::from(address) { write!(f, "{address}") } else { write!(f, "{address}/{length}") }
+    }
+}
+
+/// Some VMs or addresses.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Selector {
+    /// All VMs of this name, or the one with this id.
+    Vm(String),
+    Tag(String),
+    Mac(Mac),
+    /// Multicast groups, what is behind routers and gateways, and VMs by their declared addresses.
+    Prefix(Prefix),
+    /// Any packet with such an address, whoever has chosen it.
+    Ip(Prefix),
+}
+
+impl Selector {
+    pub fn names_vms(&self) -> bool {
+        !matches!(self, Self::Prefix(_) | Self::Ip(_))
+    }
+}
+
+impl FromStr for Selector {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let label = |label: &str| {
+            let is_plain = label.trim() == label && !label.contains(char::is_control);
+            if is_plain && (1..=MAX_LABEL).contains(&label.len()) {
+                return Ok(label.to_owned());
+            }
+            Err(format!(
+                "`{}` is not a selector: expected 1 to {MAX_LABEL} bytes after the colon, without control \
+                 characters and without spaces at the ends",
+                text.escape_debug()
+            ))
+        };
+        match text.split_once(':') {
+            Some(("vm", name)) => label(name).map(Self::Vm),
+            Some(("tag", tag)) => label(tag).map(Self::Tag),
+            Some(("ip", prefix)) => prefix.parse().map(Self::Ip),
+            Some(("mac", mac)) => mac.parse().map(Self::Mac),
+            _ if text.contains('/') || text.parse::<IpAddr>().is_ok() => text.parse().map(Self::Prefix),
+            _ => Err(format!("`{text}` is not a selector: expected {SELECTORS}")),
+        }
+    }
+}
+
+impl fmt::Display for Selector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Vm(name) => write!(f, "vm:{name}"),
+            Self::Tag(tag) => write!(f, "tag:{tag}"),
+            Self::Mac(mac) => write!(f, "mac:{mac}"),
+            Self::Ip(prefix) => write!(f, "ip:{prefix}"),
+            Self::Prefix(prefix) => write!(f, "{prefix}"),
+        }
+    }
+}
+
+/// The `from` or `to` of a rule.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum End {
+    Any,
+    Group(Name),
+    Selector(Selector),
+}
+
+impl FromStr for End {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        if text == "any" {
+            Ok(Self::Any)
+        } else if text.contains([':', '/']) || text.starts_with(|first: char| first.is_ascii_digit()) {
+            text.parse().map(Self::Selector)
+        } else {
+            let invalid = |_| format!("`{text}` is not valid: expected any, a group's name, {SELECTORS}");
+            text.parse().map(Self::Group).map_err(invalid)
+        }
+    }
+}
+
+impl fmt::Display for End {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Any => f.write_str("any"),
+            Self::Group(name) => write!(f, "{name}"),
+            Self::Selector(selector) => write!(f, "{selector}"),
+        }
+    }
+}
+
+text_form!(Mac, "A MAC address.");
+text_form!(Prefix, "An IP address, or a prefix such as 10.9.0.0/16.");
+text_form!(Selector, "vm:NAME, tag:TAG, mac:ADDRESS, ip:PREFIX, an IP address or a prefix.");
+text_form!(End, "any, a group's name, vm:NAME, tag:TAG, mac:ADDRESS, ip:PREFIX, an IP address or a prefix.");

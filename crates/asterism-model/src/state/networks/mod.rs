@@ -1,0 +1,15 @@
+//! Networks: what operators have asked for, and the centers that leaders have chosen.
+
+pub mod adoption;
+pub mod bfd_address;
+pub mod deleted;
+pub mod encryption;
+pub mod exclusions;
+pub mod firewall;
+pub mod gateway;
+pub mod guest;
+pub mod left_out;
+pub mod network;
+pub mod topology;
+pub mod trunk;
+pub mod unseen;

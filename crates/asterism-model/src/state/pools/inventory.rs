@@ -1,0 +1,126 @@
+//! The inventory of a pool. It is always complete, and replicated when it changes.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    net::IpAddr,
+};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    base::{
+        id::XapiUuid,
+        name::{Name, TransportName},
+    },
+    state::{
+        cluster::level::FeatureLevel,
+        networks::{gateway::tag_text, network::is_default},
+        pools::{pool::Transport, xapi::CertificateFingerprint},
+        requests::refusal::Listing,
+    },
+};
+
+/// A pool's hosts, as its XAPI lists them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PoolInventory {
+    /// `pool.uuid`.
+    pub uuid: XapiUuid,
+    /// `pool.master`.
+    pub master: XapiUuid,
+    /// By `host.uuid`.
+    pub hosts: BTreeMap<XapiUuid, HostInventory>,
+    /// By `network.bridge`. Empty below feature level 5.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub networks: BTreeMap<TransportName, SiteNetwork>,
+}
+
+impl PoolInventory {
+    /// Whether its networks are known. Every pool has one for management.
+    pub fn has_networks(&self) -> bool {
+        !self.networks.is_empty()
+    }
+
+    pub fn network(&self, bridge: &str) -> Option<&SiteNetwork> {
+        self.networks.get(&bridge.parse::<TransportName>().ok()?)
+    }
+
+    /// A copy without what replicas of this level would drop.
+    pub fn for_level(&self, level: FeatureLevel) -> Self {
+        let mut copy = self.clone();
+        if level < FeatureLevel::BOUND_GATEWAYS {
+            copy.networks.clear();
+            for host in copy.hosts.values_mut() {
+                (host.addressed, host.nics) = Default::default();
+            }
+        }
+        copy
+    }
+}
+
+/// A network of a pool on a NIC, a bond or a VLAN.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SiteNetwork {
+    pub uuid: XapiUuid,
+    /// `network.name_label`, as one line; need not be unique.
+    pub label: String,
+    /// `PIF.VLAN` of its PIFs, 0 without one. Hosts may differ.
+    pub tags: BTreeSet<u16>,
+}
+
+impl fmt::Display for SiteNetwork {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} ({})", self.label, self.tags.iter().copied().map(tag_text).collect::<Listing<_>>())
+    }
+}
+
+/// One host, as its pool's XAPI describes it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostInventory {
+    /// From `host.name_label`, or from `host.hostname` or the uuid if the label has no valid characters.
+    pub name: Name,
+    /// `host.address`: its management address, where its OVSDB and its XAPI answer.
+    pub address: IpAddr,
+    /// `host.enabled`: false in maintenance, and while it starts.
+    pub is_enabled: bool,
+    /// `host_metrics.live`: false at once after a clean shutdown, ten minutes late after a crash.
+    pub is_live: bool,
+    /// Networks whose PIF on this host has an address, by the network's bridge: it has the same name on all
+    /// hosts of the pool, whatever the devices are called. `Transport.mtu` is `network.MTU`.
+    pub transports: BTreeMap<TransportName, Transport>,
+    /// `software_version:product_version` or its like, for operators.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub version: String,
+    /// The fingerprint of the certificate that the host uses on port 443 and for its OVSDB on port 6640.
+    /// Absent if the pool does not report it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub fingerprint: Option<CertificateFingerprint>,
+    /// The bridges of its management PIF, and of all with an IPv4 or IPv6 configuration. This field and the
+    /// next are empty below feature level 5.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub addressed: BTreeSet<TransportName>,
+    /// `PIF.device` of its NICs, by the bridge that each has while it is in no bond.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub nics: BTreeMap<TransportName, String>,
+}
+
+/// What a host is in its pool's XAPI.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct XapiHost {
+    /// `host.uuid`.
+    pub uuid: XapiUuid,
+    pub is_enabled: bool,
+    pub is_live: bool,
+    /// Whether the pool still lists the host. An unlisted host is kept while its switch answers and has rows
+    /// of ours, since the pool's database may be outdated.
+    pub is_listed: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub fingerprint: Option<CertificateFingerprint>,
+}
+
+impl XapiHost {
+    /// Whether its pool has it in service: it lists the host, and the host is not in maintenance.
+    pub fn is_in_service(&self) -> bool {
+        self.is_listed && self.is_enabled
+    }
+}

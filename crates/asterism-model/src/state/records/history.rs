@@ -1,0 +1,137 @@
+//! What leaders have observed: outages of hosts, pools and links, and changes of VMs (ADR 44).
+//!
+//! No decision depends on it. Observations are numbered together with [`crate::Event`]s. They have their own
+//! limits, so that neither elections nor restarting VMs displace an outage.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::Arc,
+};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    base::id::{HostId, NetworkId, PoolId},
+    state::{
+        NetworkState, Timestamp, networks::guest::ObservedGuest, pools::pool_link::PoolLink,
+        records::event::MAX_EVENTS,
+    },
+};
+
+/// The most text in each list of observations.
+pub(crate) const MAX_BYTES: usize = 1 << 20;
+
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct History {
+    /// The number of the last recorded [`Report`].
+    pub reports: u64,
+    /// The outages that have not ended. A later leader reports their end.
+    pub outages: Vec<Arc<Outage>>,
+    pub of_outages: VecDeque<Arc<Recorded>>,
+    pub of_vms: VecDeque<Arc<Recorded>>,
+}
+
+/// An event for operators, as the leader has worded it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Observation {
+    pub kind: String,
+    pub fields: BTreeMap<String, String>,
+    pub text: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Recorded {
+    pub sequence: u64,
+    pub at: Timestamp,
+    pub observation: Observation,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Fault {
+    /// The host is dead, or its tunnels do not connect it to most other hosts.
+    Lost(HostId),
+    /// The host's OVSDB does not answer, and nothing shows that its VMs are affected.
+    Silent(HostId),
+    /// All tunnels between two hosts are down. The lower id is first.
+    Link(HostId, HostId),
+    /// No host of the pool answers.
+    Unreachable(PoolId),
+    /// The host is in such a pool. This outage has no events, and only remembers the host's VMs.
+    Unseen(HostId),
+    /// Two pools work, and all tunnels between them are down.
+    Apart(PoolLink),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Outage {
+    pub fault: Fault,
+    pub since: Timestamp,
+    /// The VMs that the host or pool had then.
+    pub vms: Vec<LastVm>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LastVm {
+    pub network: NetworkId,
+    pub port: String,
+    pub guest: ObservedGuest,
+}
+
+/// What a leader adds to the history.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Report {
+    /// One more than [`History::reports`]. Another report is a repetition, and is ignored.
+    pub number: u64,
+    pub begun: Vec<Arc<Outage>>,
+    pub ended: BTreeSet<Fault>,
+    pub of_outages: Vec<Observation>,
+    pub of_vms: Vec<Observation>,
+}
+
+impl Fault {
+    /// `None` for a pool or a link.
+    pub fn host(self) -> Option<HostId> {
+        match self {
+            Self::Lost(host) | Self::Silent(host) | Self::Unseen(host) => Some(host),
+            Self::Link(..) | Self::Unreachable(_) | Self::Apart(_) => None,
+        }
+    }
+
+    /// Whether it needs [`crate::FeatureLevel::POOL_LINKS`].
+    pub(crate) fn is_about_pools(self) -> bool {
+        matches!(self, Self::Unreachable(_) | Self::Unseen(_) | Self::Apart(_))
+    }
+}
+
+impl Observation {
+    pub fn bytes(&self) -> usize {
+        self.text.len() + self.fields.values().map(String::len).sum::<usize>()
+    }
+}
+
+impl NetworkState {
+    pub fn history(&self) -> &History {
+        &self.history
+    }
+
+    pub(crate) fn record_history(&mut self, report: &Report) {
+        if self.history.reports.checked_add(1) != Some(report.number) {
+            return;
+        }
+        let History { reports, outages, of_outages, of_vms } = &mut *self.history;
+        *reports = report.number;
+        outages.retain(|outage| !report.ended.contains(&outage.fault));
+        outages.extend(report.begun.iter().cloned());
+        for (list, new) in [(of_outages, &report.of_outages), (of_vms, &report.of_vms)] {
+            for observation in new.iter().cloned() {
+                self.last_event = self.last_event.saturating_add(1);
+                list.push_back(Arc::new(Recorded { sequence: self.last_event, at: self.clock, observation }));
+            }
+            let mut bytes: usize = list.iter().map(|it| it.observation.bytes()).sum();
+            while list.len() > MAX_EVENTS || bytes > MAX_BYTES {
+                bytes -= list.pop_front().map_or(bytes, |oldest| oldest.observation.bytes());
+            }
+        }
+    }
+}

@@ -1,0 +1,42 @@
+//! The sentences about a role that gets another holder. Each says whom its cause is about.
+
+use std::fmt::Display;
+
+use crate::{base::name::Name, state::networks::topology::Cause};
+
+pub const POOL_CENTER: &str = "pool-center";
+
+/// `h2 replaces h1 as star-center, because h1 failed`
+pub fn change(role: &str, from: Option<&Name>, to: Option<&Name>, cause: Option<Cause>) -> String {
+    match (from, to) {
+        (Some(from), Some(to)) => {
+            format!("{to} replaces {from} as {role}{}", reason(role, from.as_str(), to.as_str(), cause))
+        }
+        (None, Some(to)) => format!("{to} is the {role}"),
+        (Some(from), None) => format!("{from} is no longer the {role}, and there is no other"),
+        (None, None) => format!("there is no {role}"),
+    }
+}
+
+/// `the star-center moves to h2, as an operator asked`
+pub fn intent(role: &str, to: Option<impl Display>, cause: Option<Cause>) -> String {
+    let Some(to) = to else { return format!("the move of the {role} is cancelled") };
+    format!("the {role} moves to {to}{}", reason(role, "the present one", "it", cause))
+}
+
+fn reason(role: &str, from: &str, to: &str, cause: Option<Cause>) -> String {
+    match cause {
+        None | Some(Cause::First) => String::new(),
+        // The log has the same cause for both.
+        Some(Cause::Preferred) if role == POOL_CENTER => {
+            format!(", because {to} has the gateway or is preferred")
+        }
+        Some(Cause::Preferred) => format!(", because {to} is preferred"),
+        Some(Cause::Disabled) => format!(", because {from} is drained or disabled"),
+        Some(Cause::Removed) => format!(", because {from} left the network"),
+        Some(Cause::Dead) => format!(", because {from} failed"),
+        Some(Cause::CutOff) => format!(", because {from} is cut off"),
+        Some(Cause::Sick) => format!(", because {from} loses packets"),
+        Some(Cause::Moved) => ", as an operator asked".into(),
+    }
+}

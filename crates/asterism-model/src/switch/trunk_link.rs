@@ -1,0 +1,63 @@
+//! The rows that join a network's bridge to [shared tunnels](crate::trunk) on one host.
+
+use compact_str::CompactString;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    base::{
+        id::NetworkId,
+        short_ids::{base36, from_base36},
+    },
+    switch::diff::PortRemoval,
+};
+
+/// How many VLAN tags a switch handles.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub enum Qinq {
+    /// It can't add a tag to any frame: `vlan_mode=dot1q-tunnel` came with Open vSwitch 2.8.
+    Missing,
+    /// Tagged frames of guests do not cross shared tunnels.
+    #[default]
+    OneTag,
+    /// `Open_vSwitch.other_config:vlan-limit` allows a second tag.
+    TwoTags,
+}
+
+/// The ports on a host that have the names of a network's link.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct TrunkLink {
+    pub ends: Vec<LinkEnd>,
+    /// The trunk that it leads to, if both ends exist and are correct. For a
+    /// [tunnel bridge](crate::firewall_rows), this is the network itself.
+    pub trunk: Option<NetworkId>,
+}
+
+/// A port of a link, and its bridge.
+pub type LinkEnd = PortRemoval;
+
+/// The bridge that an end of a link is in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Side {
+    Member,
+    Trunk,
+}
+
+impl Side {
+    pub const BOTH: [Self; 2] = [Self::Member, Self::Trunk];
+
+    /// The name of this end. Both names change with the trunk: if a patch port stays while its peer moves to
+    /// another bridge, Open vSwitch often leaves the two unconnected.
+    pub fn name(self, member: NetworkId, trunk: NetworkId) -> CompactString {
+        self.letters().chars().chain(base36(member.0)).chain(['-']).chain(base36(trunk.0)).collect()
+    }
+
+    /// Whether this end of a link to any trunk has that name.
+    pub fn is_named(self, member: NetworkId, name: &str) -> bool {
+        let ids = name.strip_prefix(self.letters()).and_then(|ids| ids.split_once('-'));
+        ids.and_then(|(member, _trunk)| from_base36(member)) == Some(member.0)
+    }
+
+    fn letters(self) -> &'static str {
+        if self == Self::Member { "am" } else { "aq" }
+    }
+}

@@ -1,0 +1,62 @@
+//! The tunnel types of Open vSwitch.
+
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+use strum::{Display, EnumString, IntoStaticStr};
+
+use crate::state::{cluster::level::FeatureLevel, networks::network::Encapsulation, pools::pool::Datapath};
+
+/// A value of `Interface.type`. It follows from the network's encapsulation, and from what carries the
+/// tunnel.
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Display,
+    EnumString,
+    IntoStaticStr,
+    Serialize,
+    Deserialize,
+)]
+#[strum(serialize_all = "lowercase", const_into_str)]
+pub enum TunnelKind {
+    Vxlan,
+    /// The kernel has it over IPv4 alone.
+    Gre,
+    /// GRE over IPv6 (Open vSwitch 2.10 and later).
+    Ip6Gre,
+    Geneve,
+}
+
+impl TunnelKind {
+    /// A switch in userspace has `gre` over either version of IP, and gives all GRE that it receives to one
+    /// of both kinds. Versions before [`FeatureLevel::GRE_OVER_IPV6`] would write `gre` everywhere.
+    pub fn of(encapsulation: Encapsulation, local: IpAddr, datapath: Datapath, level: FeatureLevel) -> Self {
+        match encapsulation {
+            Encapsulation::Vxlan => Self::Vxlan,
+            Encapsulation::Geneve => Self::Geneve,
+            Encapsulation::Gre
+                if local.is_ipv6()
+                    && datapath == Datapath::System
+                    && level >= FeatureLevel::GRE_OVER_IPV6 =>
+            {
+                Self::Ip6Gre
+            }
+            Encapsulation::Gre => Self::Gre,
+        }
+    }
+
+    /// The encapsulation, which is the same at both ends of a tunnel.
+    pub fn encapsulation(self) -> Encapsulation {
+        match self {
+            Self::Vxlan => Encapsulation::Vxlan,
+            Self::Gre | Self::Ip6Gre => Encapsulation::Gre,
+            Self::Geneve => Encapsulation::Geneve,
+        }
+    }
+}

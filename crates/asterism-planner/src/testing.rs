@@ -6,7 +6,10 @@ use asterism_model::{HostId, NetworkId, NetworkState};
 pub use asterism_testkit::model::state;
 use expect_test::ExpectFile;
 
-use crate::{Evidence, HostEvidence, Path, SessionEvidence, Tick};
+use crate::{
+    base::tick::Tick,
+    evidence::{Evidence, HostEvidence, Path, SessionEvidence},
+};
 
 /// Checks a file of cases, which empty lines divide. A case has comments after `#`, given lines after `>`,
 /// and questions after `?`, each with its expected answer below. The first block is given in every case.

@@ -1,11 +1,17 @@
-//! The reconciler's parts import only from those above them in the table of `reconciler/mod.rs`.
+//! The planner's folders, and the reconciler's parts, import only from those above them in their tables.
 
 use std::{fs, path::Path};
 
-use asterism_testkit::layers::{parts, sources};
+use asterism_testkit::layers::{assert_each_module_is_listed, assert_imports_point_one_way, parts, sources};
 
 #[test]
 fn imports_point_one_way() {
+    assert_imports_point_one_way();
+    assert_each_module_is_listed(&["testing.rs"]);
+}
+
+#[test]
+fn imports_point_one_way_in_the_reconciler() {
     let folder = Path::new("src/reconciler");
     let parts = parts(&folder.join("mod.rs"));
     for (place, part) in parts.iter().enumerate() {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use asterism_model::{HostId, NetworkId, Shared};
 
-use crate::{Tick, timing};
+use crate::base::{tick::Tick, timing};
 
 /// By the two ends, the lower one first.
 type OfNetwork = BTreeMap<[HostId; 2], Vec<Interruption>>;

@@ -11,9 +11,22 @@ use std::{
 
 use asterism_model::{BfdState, HostId, NetworkId, Shared, Vni};
 
-use crate::{FlapDamping, HealthTimeouts, Picture, Tick, paths::PathTable, scope::Scope};
+use crate::{
+    base::{
+        scope::Scope,
+        tick::Tick,
+        timing::{FlapDamping, HealthTimeouts},
+    },
+    evidence::{paths::PathTable, picture::Picture},
+};
 
+pub(crate) mod detour;
+pub mod gateway;
 mod interruptions;
+pub mod judge;
+pub mod outages;
+pub mod paths;
+pub mod picture;
 mod pool_service;
 mod probes;
 mod tunnels;

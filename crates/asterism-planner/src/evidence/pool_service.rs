@@ -2,7 +2,7 @@
 
 use asterism_model::Host;
 
-use crate::{Tick, timing};
+use crate::base::{tick::Tick, timing};
 
 /// A disabled host gets no bridges, so the time for that work counts from its return.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

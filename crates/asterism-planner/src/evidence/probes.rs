@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use asterism_model::{BfdState, HostId, NetworkId, ObservedHost, SiteBridge, VlanPlace, vlan_probe::ProbeId};
 
 use super::Arrival;
-use crate::{Tick, timing};
+use crate::base::{tick::Tick, timing};
 
 /// A probe may fail this often before it must be up for longer each time.
 const UNDAMPED_FAILURES: u8 = 2;

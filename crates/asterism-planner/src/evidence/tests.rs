@@ -6,7 +6,7 @@ use asterism_model::{HostId, NetworkId};
 use asterism_testkit::World;
 
 use super::*;
-use crate::timing;
+use crate::base::timing;
 
 /// A star around the first of three hosts, each of which has two uplinks at most.
 fn world() -> World {

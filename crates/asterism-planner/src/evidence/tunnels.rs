@@ -9,7 +9,10 @@ use std::collections::BTreeMap;
 
 use asterism_model::{BfdState, HostId, NetworkId};
 
-use crate::{Path, Tick, timing};
+use crate::{
+    base::{tick::Tick, timing},
+    evidence::Path,
+};
 
 /// Carriers have no BFD, and are not listed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -6,7 +6,7 @@ use asterism_model::{
 };
 
 use super::{Member, TunnelEvidence};
-use crate::Picture;
+use crate::evidence::picture::Picture;
 
 #[derive(Clone, Copy)]
 pub(crate) struct View<'a> {

@@ -9,7 +9,7 @@ use super::{
     base::{Action, ProposalOutcome, Report},
     hosts::Stale,
 };
-use crate::{Tick, scope::Scope};
+use crate::base::{scope::Scope, tick::Tick};
 
 impl Reconciler {
     pub(super) fn take_proposal(&mut self, operation: &Operation, outcome: ProposalOutcome, now: Tick) {

@@ -15,7 +15,10 @@ use asterism_model::{
 };
 
 use super::hosts::Lanes;
-use crate::{Picture, evidence::View, loop_guard::Peers};
+use crate::{
+    evidence::{View, picture::Picture},
+    layout::loop_guard::Peers,
+};
 
 /// Gives each tunnel of a target the addresses that work with its other end. Returns the peers of those that
 /// need further steps.

@@ -13,7 +13,10 @@ use super::{
     readdressing::keep_addresses,
     removal::Removal,
 };
-use crate::{Tick, diff::diff_within, scope::Scope};
+use crate::{
+    base::{scope::Scope, tick::Tick},
+    rows::diff::diff_within,
+};
 
 impl Reconciler {
     /// Compares all hosts that are due. What one lane sends or gives up may make another one due.

@@ -15,10 +15,11 @@ use super::{
     hosts::{Lanes, Seen, Stale},
 };
 use crate::{
-    Picture, Tick,
-    diff::same_datapath,
-    paths::{PathNews, PathTable, Readiness, Round, is_slowed, pair_of},
-    timing,
+    base::{tick::Tick, timing},
+    evidence::{
+        paths::{PathNews, PathTable, Readiness, Round, is_slowed, pair_of},
+        picture::{Picture, same_datapath},
+    },
 };
 
 #[derive(Default)]

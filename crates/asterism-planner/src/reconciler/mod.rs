@@ -43,6 +43,7 @@ mod readdressing;
 mod removal;
 mod rollout;
 mod status;
+pub mod urgency;
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -62,10 +63,16 @@ use self::{
     removal::Removal,
     rollout::Rollout,
 };
-use crate::{Picture, Settings, Tick, evidence::Arrival, gateway::missing_bindings, timing};
+use crate::{
+    base::{
+        tick::Tick,
+        timing::{self, Settings},
+    },
+    evidence::{Arrival, gateway::missing_bindings, picture::Picture},
+};
 
 pub use base::{Action, ClaimOutcome, Event, ProposalOutcome, Wait};
-pub use hosts::{LaneStatus, Phase, Postponed};
+pub use hosts::{LaneStatus, Phase, Postponed, Waiting};
 
 /// The state machine; see the module's documentation.
 pub struct Reconciler {

@@ -12,8 +12,13 @@ use super::{
     hosts::{Lane, Lanes, Phase, Postponed, Seen},
 };
 use crate::{
-    Evidence, Finding, Plan, Tick, paths::PathTable, plan::plan, scope::Scope,
-    succession::inheritable_networks, timing,
+    base::{scope::Scope, tick::Tick, timing},
+    choices::{
+        finding::Finding,
+        plan::{Plan, plan},
+        succession::inheritable_networks,
+    },
+    evidence::{Evidence, paths::PathTable},
 };
 
 #[derive(Default)]

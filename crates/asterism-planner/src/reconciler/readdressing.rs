@@ -14,7 +14,11 @@ use asterism_model::{
 };
 
 use super::ipsec::is_connection_in_use;
-use crate::{Picture, diff::same_tunnel, evidence::View, loop_guard::Peers};
+use crate::{
+    evidence::{View, picture::Picture},
+    layout::loop_guard::Peers,
+    rows::diff::same_tunnel,
+};
 
 /// Removes address changes that must wait from a host's changes. Returns their peers. A tunnel that is
 /// about to be removed keeps its addresses.
@@ -91,7 +95,7 @@ mod tests {
     use asterism_testkit::World;
 
     use super::*;
-    use crate::{diff::diff, target::target};
+    use crate::rows::{diff::diff, target::target};
 
     /// Found by the simulation: a tunnel that both ends keep until its bond has moved was given an address
     /// that no target has for it.

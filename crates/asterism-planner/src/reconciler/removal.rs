@@ -13,9 +13,9 @@ use super::{
     pools::Pools,
 };
 use crate::{
-    SessionEvidence, Tick,
-    pools::{PoolSession, leftovers},
-    timing,
+    base::{tick::Tick, timing},
+    evidence::SessionEvidence,
+    rows::pools::{PoolSession, leftovers},
 };
 
 #[derive(Clone, Copy)]

@@ -10,7 +10,7 @@ use super::{
     base::Context,
     hosts::{Lane, Lanes},
 };
-use crate::{Tick, scope::Scope, timing};
+use crate::base::{scope::Scope, tick::Tick, timing};
 
 /// Hosts with any other write count too.
 const HOSTS_AT_A_TIME: usize = 32;

@@ -11,7 +11,7 @@ use super::{
     Reconciler,
     hosts::{Lane, LaneStatus, Phase},
 };
-use crate::{Budget, Evidence, Finding, pools::PoolLane};
+use crate::{choices::finding::Finding, evidence::Evidence, layout::budget::Budget, rows::pools::PoolLane};
 
 impl Reconciler {
     /// The epoch of this leadership.

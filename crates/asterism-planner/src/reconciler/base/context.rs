@@ -5,7 +5,15 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use asterism_model::{ClusterId, Fence, HostId, Mode, NetworkState, StateVersion, StoredFence};
 
 use super::{affected::affected, losses::Losses};
-use crate::{Budget, Settings, Targets, Tick, participants::Participants, scope::Scope, timing};
+use crate::{
+    base::{
+        scope::Scope,
+        tick::Tick,
+        timing::{self, Settings},
+    },
+    layout::{budget::Budget, participants::Participants},
+    rows::target::Targets,
+};
 
 pub struct Context {
     pub settings: Settings,

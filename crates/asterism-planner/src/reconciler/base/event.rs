@@ -9,8 +9,8 @@ use asterism_model::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Settings,
-    paths::{PathNews, Round},
+    base::timing::Settings,
+    evidence::paths::{PathNews, Round},
 };
 
 /// Something that happened. Events carry complete pictures, never differences, so a late or repeated event

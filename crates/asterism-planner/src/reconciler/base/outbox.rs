@@ -9,7 +9,7 @@ use super::{
     event::Action,
     proposals::{Proposals, Report},
 };
-use crate::{Picture, Tick};
+use crate::{base::tick::Tick, evidence::picture::Picture};
 
 #[derive(Default)]
 pub struct Outbox {

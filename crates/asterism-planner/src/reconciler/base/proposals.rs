@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{HostId, NetworkId, NetworkState, Operation, TopologyPlan, stored::stored_size};
 
-use crate::{Settings, Tick};
+use crate::base::{tick::Tick, timing::Settings};
 
 /// The largest size of the choices in one proposal. The log accepts commands of up to 1 MiB. The remaining
 /// choices are planned again when these are adopted.

@@ -2,7 +2,7 @@
 
 use asterism_model::{HostId, NetworkId, NetworkState};
 
-use crate::Tick;
+use crate::base::tick::Tick;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Wait {

@@ -11,11 +11,10 @@ use asterism_model::{HostId, HostTarget, NetworkId, ObservedInterface, PortRole,
 
 use super::orders::Order;
 use crate::{
-    Picture, Targets,
-    evidence::View,
-    links::UplinkPeers,
-    loop_guard::Peers,
+    evidence::{View, picture::Picture},
+    layout::{links::UplinkPeers, loop_guard::Peers},
     reconciler::{hosts::Lanes, readdressing::leads_elsewhere},
+    rows::target::Targets,
 };
 
 /// Puts tunnels that are still used back into a host's target. Returns their peers.

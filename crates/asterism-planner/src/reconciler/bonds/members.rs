@@ -7,7 +7,7 @@
 
 use asterism_model::{HostDiff, HostId, HostTarget, NetworkState, PortChange, target::tunnel_peer};
 
-use crate::{Picture, loop_guard::Layouts, reconciler::loops::Withholding};
+use crate::{evidence::picture::Picture, layout::loop_guard::Layouts, reconciler::loops::Withholding};
 
 /// Removes from the changes the members that can stay for now, and adds them to the resulting `layouts`.
 pub fn keep_members(

@@ -28,10 +28,10 @@ use self::{
     steering::Steering,
 };
 use crate::{
-    Picture, Tick,
-    diff::Difference,
-    evidence::{Basis, Member, View},
-    loop_guard::Peers,
+    base::tick::Tick,
+    evidence::{Basis, Member, View, picture::Picture},
+    layout::loop_guard::Peers,
+    rows::diff::Difference,
 };
 
 pub use self::{leaving::keep_used, members::keep_members};

@@ -5,10 +5,9 @@ use asterism_model::{
 };
 
 use crate::{
-    Picture,
-    diff::Difference,
-    evidence::{Member, View},
-    loop_guard::Peers,
+    evidence::{Member, View, picture::Picture},
+    layout::loop_guard::Peers,
+    rows::diff::Difference,
 };
 
 /// What one host does in one network.

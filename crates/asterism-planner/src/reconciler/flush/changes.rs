@@ -13,7 +13,7 @@ use super::{
     beacons,
     jobs::{Job, addresses, exit},
 };
-use crate::{diff::Difference, evidence::View, reconciler::hosts::Lanes};
+use crate::{evidence::View, reconciler::hosts::Lanes, rows::diff::Difference};
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Progress {

@@ -41,7 +41,11 @@ use super::{
     base::{Context, Wait},
     hosts::{Lanes, Seen, Stale},
 };
-use crate::{Picture, Tick, diff::Difference, evidence::View, scope::Scope, timing};
+use crate::{
+    base::{scope::Scope, tick::Tick, timing},
+    evidence::{View, picture::Picture},
+    rows::diff::Difference,
+};
 
 #[derive(Default)]
 pub struct Flushes {

@@ -20,10 +20,9 @@ use asterism_model::{CompactString, HostId, NetworkId, NetworkState, ObservedGue
 
 use super::jobs::{LONGEST_PATH, next_hop};
 use crate::{
-    Tick,
-    picture::unshared_bridges,
+    base::{tick::Tick, timing},
+    evidence::picture::unshared_bridges,
     reconciler::hosts::{Lanes, Seen},
-    timing,
 };
 
 /// The VMs' ports in the last pictures, and those that have gone recently.

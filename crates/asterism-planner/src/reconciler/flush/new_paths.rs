@@ -11,11 +11,12 @@ use std::{
 use asterism_model::{BfdState, HostId, NetworkId, NetworkState};
 
 use crate::{
-    Picture, Tick,
-    evidence::{Member, View},
-    picture::unshared_bridges,
+    base::{tick::Tick, timing},
+    evidence::{
+        Member, View,
+        picture::{Picture, unshared_bridges},
+    },
     reconciler::hosts::Seen,
-    timing,
 };
 
 /// A tunnel may fail this often before its changes are flushed with a growing delay.

@@ -12,7 +12,10 @@ use asterism_testkit::{
 use expect_test::expect;
 
 use super::*;
-use crate::{diff::diff, target, testing::state};
+use crate::{
+    rows::{diff::diff, target::target},
+    testing::state,
+};
 
 #[test]
 fn a_port_that_goes_with_its_bridge_is_not_changed_first() {

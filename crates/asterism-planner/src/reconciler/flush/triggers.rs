@@ -12,13 +12,12 @@ use super::{
     new_paths::with_gateway,
 };
 use crate::{
-    Tick,
+    base::{tick::Tick, timing},
     evidence::View,
     reconciler::{
         base::Wait,
         hosts::{Lanes, Seen},
     },
-    timing,
 };
 
 /// What makes learned addresses wrong.

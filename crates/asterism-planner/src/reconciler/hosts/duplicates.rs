@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use asterism_model::{HostId, NetworkState, ObservedHost};
 
 use super::lanes::Lanes;
-use crate::{Picture, reconciler::base::Context};
+use crate::{evidence::picture::Picture, reconciler::base::Context};
 
 /// How often a host that shows the rows of another is claimed again, so that the other one can show its
 /// fence. The first claim may have the same fence as the other host's.

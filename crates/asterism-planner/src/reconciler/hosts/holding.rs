@@ -3,8 +3,8 @@
 use asterism_model::{HostTarget, TargetBridge};
 
 use crate::{
-    loop_guard::{Certainty, Layout, Layouts},
-    scope::Scope,
+    base::scope::Scope,
+    layout::loop_guard::{Certainty, Layout, Layouts},
 };
 
 /// The last picture, what the switch may still use from before, what was sent since, and whether this is

@@ -16,10 +16,9 @@ use super::{
     phase::Phase,
 };
 use crate::{
-    Picture, Tick,
-    evidence::{Basis, Path, View},
+    base::{scope::Scope, tick::Tick},
+    evidence::{Basis, Path, View, picture::Picture},
     reconciler::base::Wait,
-    scope::Scope,
 };
 
 #[derive(Default)]

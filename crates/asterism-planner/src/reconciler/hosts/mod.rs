@@ -10,12 +10,15 @@ mod sentinels;
 
 use asterism_model::HostId;
 
-use crate::{Picture, Tick, evidence::TunnelEvidence};
+use crate::{
+    base::tick::Tick,
+    evidence::{TunnelEvidence, picture::Picture},
+};
 
 pub use self::{
     duplicates::Duplicates,
     holding::{layout, layouts},
-    lane::{HostAccess, Lane, LaneStatus, Postponed},
+    lane::{HostAccess, Lane, LaneStatus, Postponed, Waiting},
     lanes::{Lanes, Stale},
     phase::Phase,
     sentinels::find_suspects,

@@ -4,7 +4,7 @@ use std::fmt;
 
 use asterism_model::Fence;
 
-use crate::Tick;
+use crate::base::tick::Tick;
 
 /// The phase of a host.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use asterism_model::{
 };
 
 use super::hosts::Lanes;
-use crate::{Targets, loop_guard::Peers, scope::Scope};
+use crate::{base::scope::Scope, layout::loop_guard::Peers, rows::target::Targets};
 
 pub use repair::is_connection_in_use;
 

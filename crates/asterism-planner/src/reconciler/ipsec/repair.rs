@@ -12,13 +12,12 @@ use asterism_model::{
 };
 
 use crate::{
-    Picture, Tick,
-    evidence::View,
+    base::{tick::Tick, timing},
+    evidence::{View, picture::Picture},
     reconciler::{
         base::{Context, Wait},
         hosts::{Lanes, Seen, Stale},
     },
-    timing,
 };
 
 /// A tunnel type between two addresses of two hosts: what one carrier encrypts. Equal from both ends.

@@ -15,12 +15,11 @@ use asterism_model::{
 
 use super::repair::{Connection, Repairs, carrier_of, have_tunnels};
 use crate::{
-    Tick,
+    base::{tick::Tick, timing},
     reconciler::{
         base::{Context, Wait},
         hosts::{Lanes, Stale},
     },
-    timing,
 };
 
 /// The pairs of hosts that may get new keys.

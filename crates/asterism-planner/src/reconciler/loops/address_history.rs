@@ -14,8 +14,8 @@ use std::{
 use asterism_model::{Host, HostId, NetworkId, NetworkState};
 
 use crate::{
-    Picture,
-    loop_guard::{Layout, Layouts},
+    evidence::picture::Picture,
+    layout::loop_guard::{Layout, Layouts},
 };
 
 /// Former addresses of hosts, as far as this leader has seen them.

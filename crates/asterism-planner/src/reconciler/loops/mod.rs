@@ -14,8 +14,8 @@ use super::{
     hosts::{Lane, Lanes, Seen, Stale, layout},
 };
 use crate::{
-    loop_guard::{Layout, Layouts, Ledger, Peers, Want, Within},
-    scope::Scope,
+    base::scope::Scope,
+    layout::loop_guard::{Layout, Layouts, Ledger, Peers, Want, Within},
 };
 
 #[derive(Default)]

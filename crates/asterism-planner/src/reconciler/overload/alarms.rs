@@ -12,11 +12,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use asterism_model::{FeatureLevel, HostId, NetworkState, PoolLink};
 
 use crate::{
-    Tick,
-    evidence::{Interruption, TunnelEvidence},
-    paths::PathTable,
+    base::{tick::Tick, timing},
+    evidence::{Interruption, TunnelEvidence, paths::PathTable},
     reconciler::{base::Context, hosts::Lanes},
-    timing,
 };
 
 /// This many false alarms within [`timing::ALARM_WINDOW`] make a path or a link unstable.

@@ -17,10 +17,8 @@ use super::{
     hosts::{Lanes, Seen},
 };
 use crate::{
-    Tick,
-    evidence::{Interruption, Interruptions},
-    paths::PathTable,
-    timing,
+    base::{tick::Tick, timing},
+    evidence::{Interruption, Interruptions, paths::PathTable},
 };
 
 /// The values of [`asterism_model::Host::min_bfd_ms`]. The first one slows only networks with fast detection.

@@ -17,10 +17,12 @@ use super::{
     hosts::{Lane, Lanes},
 };
 use crate::{
-    SessionEvidence, Settings, Tick,
-    evidence::TunnelEvidence,
-    pools::{Obstacle, PoolLane, difference, down, extension, pool_target},
-    timing,
+    base::{
+        tick::Tick,
+        timing::{self, Settings},
+    },
+    evidence::{SessionEvidence, TunnelEvidence},
+    rows::pools::{Obstacle, PoolLane, difference, down, extension, pool_target},
 };
 
 #[derive(Default)]

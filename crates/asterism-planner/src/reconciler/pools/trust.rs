@@ -6,9 +6,9 @@ use asterism_model::{
 
 use super::Pools;
 use crate::{
-    Tick,
-    pools::{PoolLane, PoolSession},
+    base::tick::Tick,
     reconciler::base::{Action, Context, Outbox, ProposalOutcome},
+    rows::pools::{PoolLane, PoolSession},
 };
 
 impl Pools {

@@ -4,7 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{HostId, NetworkId, NetworkState, PoolId};
 
-use crate::{Budget, gateway::wanted, links::Fabric, participants::Participants, scope::Scope};
+use crate::{
+    base::scope::Scope,
+    evidence::gateway::wanted,
+    layout::{budget::Budget, links::Fabric, participants::Participants},
+};
 
 /// Never too few. A host that changed itself, or whose BFD interval changed, is compared as a whole.
 pub fn affected(

@@ -4,7 +4,7 @@ use asterism_testkit::model::generate;
 use proptest::{collection, prelude::*};
 
 use super::*;
-use crate::Targets;
+use crate::rows::target::Targets;
 
 proptest! {
     /// A host that is not named has the same target in both states, and in a network that is not named the

@@ -15,14 +15,13 @@ use asterism_model::{HostId, NetworkId, PortRole, Rank, TargetBridge};
 use self::steps::{Move, Situation};
 use super::orders::Order;
 use crate::{
-    FlapDamping, Tick,
+    base::{scope::Scope, tick::Tick, timing::FlapDamping},
     evidence::View,
-    links::Fabric,
+    layout::links::Fabric,
     reconciler::{
         base::{Context, Wait},
         hosts::{Lanes, Seen, Stale},
     },
-    scope::Scope,
 };
 
 #[derive(Default)]

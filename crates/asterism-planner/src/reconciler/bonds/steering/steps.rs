@@ -19,16 +19,20 @@ use std::time::Duration;
 use asterism_model::{BfdState, Host, HostId, NetworkId};
 
 use crate::{
-    Budget, FlapDamping, HealthTimeouts, Tick,
-    detour::{Detour, WayBack, detour},
-    evidence::{Member, View},
-    links::Fabric,
+    base::{
+        tick::Tick,
+        timing::{self, FlapDamping, HealthTimeouts},
+    },
+    evidence::{
+        Member, View,
+        detour::{Detour, WayBack, detour},
+    },
+    layout::{budget::Budget, links::Fabric},
     reconciler::{
         base::Wait,
         bonds::orders::Order,
         hosts::{Lane, Lanes},
     },
-    timing,
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use asterism_model::{CertificateFingerprint, Host, NetworkState, OvsdbEndpoint, Pool, XapiTrust};
 
 use super::Lane;
-use crate::Tick;
+use crate::base::tick::Tick;
 
 /// How a host is reached.
 #[derive(Debug, Clone, PartialEq, Eq)]

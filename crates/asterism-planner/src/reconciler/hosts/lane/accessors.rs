@@ -9,9 +9,10 @@ use asterism_model::NetworkId;
 
 use super::{Lane, postponed::Postponed};
 use crate::{
-    Conflict, HostEvidence, Picture, Tick,
+    base::{scope::Scope, tick::Tick},
+    evidence::{HostEvidence, picture::Picture},
     reconciler::hosts::{holding::Holding, phase::Phase},
-    scope::Scope,
+    rows::diff::Conflict,
 };
 
 impl Lane {

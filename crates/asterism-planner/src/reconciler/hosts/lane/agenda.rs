@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use asterism_model::{HostId, NetworkId};
 
 use super::{Lane, postponed::Postponed};
-use crate::{Tick, scope::Scope};
+use crate::base::{scope::Scope, tick::Tick};
 
 impl Lane {
     pub fn schedule(&mut self, scope: Scope) {

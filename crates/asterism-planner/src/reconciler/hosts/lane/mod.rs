@@ -19,16 +19,22 @@ use asterism_model::{Fence, HostId, NetworkId, Outcome, StoredFence};
 
 use super::{holding::Holding, phase::Phase, rows};
 use crate::{
-    Conflict, HostEvidence, Path, Picture, SessionEvidence, Settings, Tick,
-    evidence::PoolService,
-    loop_guard::Layouts,
+    base::{
+        scope::Scope,
+        tick::Tick,
+        timing::{self, Settings},
+    },
+    evidence::{HostEvidence, Path, PoolService, SessionEvidence, picture::Picture},
+    layout::loop_guard::Layouts,
     reconciler::base::{ClaimOutcome, Leadership, Superseded},
-    scope::Scope,
-    timing,
+    rows::diff::Conflict,
 };
 
 pub use self::access::HostAccess;
-pub use self::{postponed::Postponed, status::LaneStatus};
+pub use self::{
+    postponed::Postponed,
+    status::{LaneStatus, Waiting},
+};
 
 /// A host in the reconciler.
 #[derive(Debug)]

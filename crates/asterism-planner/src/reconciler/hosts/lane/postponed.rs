@@ -1,6 +1,6 @@
 //! The changes that a lane has left out of its transactions, because they wait for other hosts.
 
-use crate::{loop_guard::Peers, scope::Scope};
+use crate::{base::scope::Scope, layout::loop_guard::Peers};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Postponed {

@@ -9,10 +9,13 @@ use asterism_model::{HostId, NetworkId, ObservedHost};
 
 use super::{Lane, postponed::Postponed};
 use crate::{
-    Drift, HostEvidence, Targets, Tick,
-    drift::drift,
-    evidence::{PoolService, TunnelTable},
+    base::tick::Tick,
+    evidence::{HostEvidence, PoolService, TunnelTable},
     reconciler::hosts::phase::Phase,
+    rows::{
+        drift::{Drift, drift},
+        target::Targets,
+    },
 };
 
 /// The lane of one host, for `host list`, progress and `doctor`.
@@ -42,7 +45,16 @@ pub struct LaneStatus {
     pub pool_service: PoolService,
     pub last_error: Option<String>,
     /// The ports whose address is in use elsewhere. Empty until [`crate::vms::VmTracker::mark`].
-    pub waiting_ports: BTreeMap<String, crate::vms::Waiting>,
+    pub waiting_ports: BTreeMap<String, Waiting>,
+}
+
+/// Why a port is not where a VM runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Waiting {
+    /// Its VM runs on another port, and may arrive here. It needs no unicast until then.
+    ForItsVm,
+    /// Its VM has left, is paused, or is on a host that does not answer.
+    Unused,
 }
 
 impl LaneStatus {

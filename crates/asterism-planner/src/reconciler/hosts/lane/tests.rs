@@ -4,7 +4,7 @@ use asterism_model::{ClusterId, HostDiff};
 use asterism_testkit::FakeHost;
 
 use super::*;
-use crate::{FlapDamping, loop_guard::Layout};
+use crate::{base::timing::FlapDamping, layout::loop_guard::Layout};
 
 fn access() -> HostAccess {
     HostAccess { endpoint: "tcp:10.0.0.1".parse().unwrap(), certificate: None, authority: None }

@@ -8,7 +8,7 @@ use asterism_model::{
     trunk::is_trunk,
 };
 
-use crate::{Picture, scope::Scope};
+use crate::{base::scope::Scope, evidence::picture::Picture};
 
 /// What a host's IPsec daemon gets: the names and options of its carriers.
 pub fn carriers_of(picture: &Picture) -> BTreeSet<(&str, &TextMap)> {

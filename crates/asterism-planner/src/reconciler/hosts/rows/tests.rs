@@ -8,11 +8,12 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::{
-    Tick,
-    diff::{diff, diff_within},
+    base::{scope::Scope, tick::Tick},
     evidence::{Arrival, TunnelEvidence},
-    scope::Scope,
-    target,
+    rows::{
+        diff::{diff, diff_within},
+        target::target,
+    },
     testing::state,
 };
 

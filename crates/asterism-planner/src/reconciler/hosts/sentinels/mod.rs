@@ -10,11 +10,10 @@ use asterism_model::{
 
 use super::lanes::Lanes;
 use crate::{
-    Tick,
-    budget::BfdClass,
+    base::{tick::Tick, timing},
     evidence::{Assumption, Assumptions, Basis, View},
+    layout::budget::BfdClass,
     reconciler::base::Context,
-    timing,
 };
 
 /// The tunnels whose sentinel has just failed.

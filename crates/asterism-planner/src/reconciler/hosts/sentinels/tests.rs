@@ -76,7 +76,7 @@ fn a_sentinel_counts_although_its_other_end_has_not_answered_a_flush() {
         world.set_link_cut(LEAF, STANDBY, is_cut);
         run(&mut world, 10);
     }
-    world.pass(crate::timing::RELEARNING);
+    world.pass(crate::base::timing::RELEARNING);
     let lost = world.messages.extract_if(.., |it| matches!(it, Message::Order { host: CENTER, .. }));
     assert_eq!(lost.count(), 1);
     run(&mut world, 10);

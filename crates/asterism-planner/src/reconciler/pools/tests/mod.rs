@@ -7,8 +7,9 @@ use asterism_testkit::{model::script, pool::FakePool};
 
 use super::*;
 use crate::{
-    Event, Reconciler, Settings,
-    pools::{Blocked, PoolSession},
+    base::timing::Settings,
+    reconciler::{Event, Reconciler},
+    rows::pools::{Blocked, PoolSession},
     testing::state,
 };
 

@@ -1,0 +1,160 @@
+//! Decides which host takes over a role: at once after a failure, and step by step in a planned move, which
+//! must lose no frames. Each step is a pure function from choices and evidence to new choices.
+//! [`crate::plan()`] repeats steps until nothing changes, so the same evidence never leads to a second plan.
+//!
+//! A star has the center `c` and the standby `s`. The goal `g` is the desired center. It equals `c` unless
+//! the center is disabled, the preferred host is back, or an operator ran `move-center`. The first matching
+//! row applies. "Dead" includes hosts that cannot have the network's bridge. A row that waits reports a
+//! [`Wait`] and forces nothing.
+//!
+//! | when | then |
+//! |---|---|
+//! | no star | `c` := the preferred host if available, else the best available host |
+//! | `c` is dead, has left, or has no path to the root while those of `s` are stable | `c` := `s` unless `s` is dead, else as above; end the drain; keep `next` if an operator requested it |
+//! | the same, and no host is available, or the pool is unreachable | keep `c`; if `c` has left, remove the star |
+//! | `next` is dead, has left, or is disabled | clear `next`, end the drain, choose `g` again |
+//! | `g` = `c` | clear `next`, end any drain of `c`; dual: keep `s` if available or doubtful, else take the best available host; single: no `s` |
+//! | `s` must change, and is missing, dead or has left | replace `s` at once |
+//! | `s` must change, and is alive | once its tunnel to `c` is up, drain `s`, wait until no host forwards over it, replace it |
+//! | `g` ≠ `c`, `g` ≠ `s` | `next` := `g`; `s` must change to `g` |
+//! | `s` is the former center and has no tunnels to hosts below yet | create them once the change has settled |
+//! | `g` = `s`, tunnels of `g` not all up | no drain; wait |
+//! | a drain or an exchange is due, and the last change has not [settled](Wait::Settling) | wait |
+//! | `g` = `s`, no drain yet | drain `g`'s traffic from `c` (all traffic, if `c` is the root or `g` has no other uplink) |
+//! | `g`'s traffic has left `c` | at once: drain all traffic from `c`, and remove its tunnel to `g` |
+//! | all traffic has left `c`, and the change has settled | `c` := `g`; `s` := the old `c` if dual, without tunnels to hosts below; else none |
+//!
+//! A [sick](crate::paths::Health) `c` makes a host that is well the goal, and a sick `s` must change. No
+//! planned move leads to a sick host, and its drain waits for test packets on the paths of `g`.
+//!
+//! In a gateway's pool, hosts with the VLAN come first for `g` and `s`. If `c` lacks it and `s` has it, they
+//! exchange their roles at once. A planned move waits until probes prove the VLAN of `g`. That pool is the
+//! preferred pool-center.
+//!
+//! The pool-center moves from pool `a` to pool `b` (the preferred pool is back, or `move-pool-center`):
+//!
+//! | when | then |
+//! |---|---|
+//! | `a` is unreachable, and no other pool needs a root | keep `a` |
+//! | `a` has no star, its center is still dead after the star's steps, or it is apart from two or more pools and joined to none | `a` := `b` if `b` works, else the preferred pool, else the best available pool |
+//! | `b` has left the network, or its center is dead | clear `next` |
+//! | tunnels from `b`'s center and standby to those of other pools are not all up | no drain; wait |
+//! | not drained yet, and the last change has settled | drain the other pools' traffic from the root and its standby, except on the tunnel between the two roots |
+//! | drained, and all have left | `a` := `b` |
+//!
+//! Only one host per network is drained at a time. If a host and one below it change uplinks together, the
+//! announcements of their VMs may cross, and switches learn addresses on the wrong ports. A running drain
+//! continues; others [wait](Wait::OtherDrain). A drain whose safety conditions no longer hold is
+//! cancelled and starts again.
+
+mod conversion;
+mod cut_off;
+mod gateway;
+mod inheritance;
+mod pool_center;
+mod probers;
+mod sickness;
+mod star;
+mod tunnel_states;
+
+use asterism_model::{Host, HostId, NextPool, PoolId, PrivateNetwork, Topology};
+
+use crate::{
+    base::tick::Tick,
+    choices::{
+        elect::Election,
+        finding::{Finding, Motion, Wait},
+    },
+    layout::participants::Participants,
+};
+pub use conversion::Converted;
+pub use inheritance::inheritable_networks;
+use tunnel_states::TunnelStates;
+
+/// One network, with choices that may have been made in this plan.
+pub struct Succession<'a> {
+    pub election: Election<'a>,
+    pub members: &'a Participants<'a>,
+    pub network: &'a PrivateNetwork,
+    pub topology: &'a Topology,
+    /// The hosts that the step most likely asks about, ordered by id. All of them take part in the network.
+    pub nearby: &'a [&'a Host],
+}
+
+/// The result of one step.
+pub struct Step<T> {
+    pub choice: T,
+    pub findings: Vec<Finding>,
+    /// When to look again if nothing else happens.
+    pub look_again: Option<Tick>,
+}
+
+impl<T> Step<T> {
+    fn to(choice: T) -> Self {
+        Self { choice, findings: Vec::new(), look_again: None }
+    }
+
+    fn look_again(&mut self, at: Tick) {
+        self.look_again = Some(self.look_again.map_or(at, |other| other.min(at)));
+    }
+}
+
+impl Succession<'_> {
+    fn waiting(&self, motion: Motion, wait: Wait) -> Finding {
+        Finding::Waiting { network: self.network.id, motion, wait }
+    }
+
+    fn tunnel_states<'b>(&'b self, topology: &'b Topology) -> TunnelStates<'b> {
+        TunnelStates { election: self.election, members: self.members, network: self.network, topology }
+    }
+
+    /// The host, if it takes part in the network.
+    fn host(&self, host: HostId) -> Option<&Host> {
+        match self.nearby.binary_search_by_key(&host, |host| host.id) {
+            Ok(place) => Some(self.nearby[place]),
+            Err(_) => self.members.get(host).filter(|host| self.network.spans(host)),
+        }
+    }
+
+    /// Whether a host of that pool takes part and has not failed.
+    fn works(&self, host: HostId, pool: PoolId) -> bool {
+        self.host(host).is_some_and(|host| host.pool == pool) && self.election.failure(host).is_none()
+    }
+
+    fn is_electable(&self, host: HostId) -> bool {
+        self.host(host).is_some_and(|host| self.election.eligibility(host).is_ok())
+    }
+
+    fn is_root_pool(&self, pool: PoolId) -> bool {
+        self.topology.pool_center.as_ref().is_some_and(|choice| choice.holder == pool)
+    }
+
+    /// What a planned step still waits for once its links are ready: all hosts must have applied the previous
+    /// step, and the addresses that switches learned during that step must have been corrected.
+    fn settling(&self) -> Option<Wait> {
+        let evidence = self.election.evidence;
+        let unsettled = evidence.unsettled.iter().filter(|(_, scope)| scope.contains(self.network.id));
+        let members = unsettled.filter(|(host, _)| self.host(**host).is_some());
+        let hosts: Vec<HostId> = members.map(|(host, _)| *host).collect();
+        let is_over = hosts.is_empty() && self.settles_at().is_none();
+        (!is_over).then_some(Wait::Settling { hosts })
+    }
+
+    /// When the last change of the choices has settled, if that is still to come.
+    fn settles_at(&self) -> Option<Tick> {
+        let changed_at = self.election.evidence.changed_at.get(&self.network.id)?;
+        Some(*changed_at + self.election.timeouts.settle).filter(|at| *at > self.election.now)
+    }
+
+    /// Why a host can't be drained: another drain is running, or the host does not answer.
+    fn cannot_drain(&self, pool: Option<PoolId>, host: HostId) -> Option<Wait> {
+        let is_other = |other: &PoolId| Some(*other) != pool;
+        let mut others = self.topology.stars.iter().filter(|(other, _)| is_other(other));
+        let is_begun = |next: NextPool| next.is_announced || next.is_drained;
+        let is_pool_drained = pool.is_some() && self.topology.next_pool.is_some_and(is_begun);
+        if is_pool_drained || others.any(|(_, star)| star.drained.is_some()) {
+            return Some(Wait::OtherDrain);
+        }
+        (!self.election.evidence.answers(host)).then_some(Wait::Answer { host })
+    }
+}

@@ -1,0 +1,27 @@
+//! What the state must remember about maintenance and about silent hosts.
+
+use asterism_model::{NetworkState, Timestamp, alarms::Absences, problem::Object};
+
+use crate::{diagnosis::vms::last_ports, reconciler::LaneStatus};
+
+/// The current value. A new controller counts as maintenance until it has replaced the old one.
+pub fn absences(state: &NetworkState, lanes: &[LaneStatus], now: Timestamp) -> Absences {
+    let (known, members) = (&state.alarms().absences, state.membership());
+    let hosts = state.hosts().values().filter(|host| host.is_in_maintenance());
+    let replacing = members.invited().iter().filter(|(_, it)| it.replaces.is_some()).map(|(node, _)| node);
+    let controllers = members.drained().iter().chain(replacing).map(|node| Object::Controller(node.0));
+    let maintenance =
+        hosts.map(|host| Object::Host(state.host_label(host.id))).chain(controllers).map(|object| {
+            let since = known.maintenance.get(&object.key()).map_or(now, |since| now.min(*since));
+            (object.key(), since)
+        });
+    let is_away = |lane: &&LaneStatus| {
+        state.hosts().get(&lane.host).is_some_and(|host| host.is_in_maintenance() || !lane.evidence.answers())
+    };
+    let is_empty = |lane: &&LaneStatus| match lane.picture {
+        Some(_) => !last_ports(lane, None).any(|port| port.has_device()),
+        None => known.empty_hosts.contains(&lane.host),
+    };
+    let empty_hosts = lanes.iter().filter(is_away).filter(is_empty).map(|lane| lane.host).collect();
+    Absences { maintenance: maintenance.collect(), empty_hosts }
+}

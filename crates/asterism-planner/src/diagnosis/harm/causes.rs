@@ -1,0 +1,171 @@
+//! Finds the problem that each other one follows from.
+//!
+//! | a problem | follows from |
+//! |---|---|
+//! | in a pool that is unreachable, or on a link between pools that are apart | that pool or link |
+//! | on a failed host, or on a tunnel to one | that host |
+//! | of a host whose uplinks have all failed | the first uplink |
+//! | of a star or gateway that lacks a host | a failed host of its pool that maintenance does not excuse |
+//! | of a tunnel whose end is cut off | that end |
+//! | that an older network has at the same place | that problem |
+
+use std::collections::BTreeMap;
+
+use asterism_model::{
+    HostId, NetworkId, NetworkState, PoolId,
+    problem::{Harm, Kind},
+};
+
+use super::is_excused;
+use crate::{
+    diagnosis::verify::{Problem, Severity, View},
+    rows::target::Targets,
+};
+
+/// The failures of a whole host. Each explains those after it.
+const FAILURES: [Kind; 5] =
+    [Kind::Unreachable, Kind::InterfaceError, Kind::SickHost, Kind::Flapping, Kind::Dead];
+/// What a failure explains on a host that still answers.
+const OF_PATHS: [Kind; 9] = [
+    Kind::SickHost,
+    Kind::SickPath,
+    Kind::Flapping,
+    Kind::Dead,
+    Kind::CutOff,
+    Kind::LinkDown,
+    Kind::SlowedBfd,
+    Kind::Detour,
+    Kind::ComingUp,
+];
+/// One fault gives each network with own tunnels or rules such a problem.
+const REPEATED: [Kind; 8] = [
+    Kind::SickPath,
+    Kind::Saturated,
+    Kind::NoStandby,
+    Kind::NoCenter,
+    Kind::CutOff,
+    Kind::LinkDown,
+    Kind::Blocked,
+    Kind::FirewallOutdated,
+];
+
+/// The position of a problem in the list.
+type Index = usize;
+
+/// The first cause of each effect.
+pub(super) fn find(
+    state: &NetworkState,
+    view: View<'_>,
+    targets: &Targets<'_>,
+    problems: &[Problem],
+) -> BTreeMap<Index, Index> {
+    let finder = Finder::new(state, view, targets, problems);
+    let direct = (0..problems.len()).filter_map(|at| Some((at, finder.cause_of(at)?)));
+    let mut causes = BTreeMap::from_iter(direct.filter(|(effect, cause)| effect != cause));
+    add_repetitions(problems, &mut causes);
+    // Each step leads further up the table above, so there is no circle.
+    let first = |cause| std::iter::successors(Some(cause), |at| causes.get(at).copied()).last();
+    causes.iter().filter_map(|(effect, cause)| Some((*effect, first(*cause)?))).collect()
+}
+
+fn add_repetitions(problems: &[Problem], causes: &mut BTreeMap<Index, Index>) {
+    let is_repeated =
+        |it: &Problem| REPEATED.contains(&it.kind) && it.network.is_some() && it.harm > Harm::None;
+    let mut left = Vec::from_iter(
+        (0..problems.len()).filter(|at| is_repeated(&problems[*at]) && !causes.contains_key(at)),
+    );
+    left.sort_by_key(|at| problems[*at].network);
+    let mut oldest = BTreeMap::new();
+    for at in left {
+        let Problem { kind, host, peer, pool, .. } = problems[at];
+        let first = *oldest.entry((kind, pool, host.min(peer), host.max(peer))).or_insert(at);
+        causes.extend((first != at).then_some((at, first)));
+    }
+}
+
+struct Finder<'a> {
+    state: &'a NetworkState,
+    view: View<'a>,
+    targets: &'a Targets<'a>,
+    problems: &'a [Problem],
+    /// Unreachable pools, and pairs of pools that are apart.
+    of_pools: BTreeMap<&'a [PoolId], Index>,
+    failed: BTreeMap<HostId, Index>,
+    cut_off: BTreeMap<(NetworkId, HostId), Index>,
+}
+
+impl<'a> Finder<'a> {
+    fn new(
+        state: &'a NetworkState,
+        view: View<'a>,
+        targets: &'a Targets<'a>,
+        problems: &'a [Problem],
+    ) -> Self {
+        let of_kind =
+            |kind| problems.iter().zip(0..).filter(move |(it, _)| it.kind == kind && it.harm > Harm::None);
+        let of_pools = of_kind(Kind::PoolUnreachable).chain(of_kind(Kind::PoolsApart));
+        let of_pools = of_pools.map(|(it, at)| (it.pools.as_slice(), at)).collect();
+        let mut failed = BTreeMap::new();
+        // The error of one interface is no failure of the switch.
+        let is_whole = |it: &Problem| it.kind != Kind::InterfaceError || it.network.is_none();
+        for (problem, at) in FAILURES.into_iter().flat_map(of_kind).filter(|(it, _)| is_whole(it)) {
+            if let Some(host) = problem.host {
+                failed.entry(host).or_insert(at);
+            }
+        }
+        let cut_off =
+            of_kind(Kind::CutOff).filter_map(|(it, at)| Some((it.network.zip(it.host)?, at))).collect();
+        Self { state, view, targets, problems, of_pools, failed, cut_off }
+    }
+
+    /// It may be the problem itself.
+    fn cause_of(&self, at: Index) -> Option<Index> {
+        let problem = &self.problems[at];
+        // A link that loses packets is apart at times. Its alarm would never last long enough to begin.
+        let is_relaxed_link = problem.kind == Kind::LossyLink && problem.severity == Severity::Note;
+        if is_relaxed_link || problem.kind.breaks_isolation() || !problem.ports.is_empty() {
+            return None;
+        }
+        if let Some(cause) = self.of_pools.get(problem.pools.as_slice()) {
+            return Some(*cause);
+        }
+        let Some(host) = problem.host else { return self.cause_in_pool(problem) };
+        // A standby has no other uplink than its center.
+        let sick_peer = problem
+            .peer
+            .and_then(|peer| self.failed.get(&peer))
+            .filter(|it| self.problems[**it].kind == Kind::SickHost);
+        if let (Kind::Flapping, Some(cause)) = (problem.kind, sick_peer) {
+            return Some(*cause);
+        }
+        let own = self.failed.get(&host).copied().filter(|cause| {
+            OF_PATHS.contains(&problem.kind) || !OF_PATHS.contains(&self.problems[*cause].kind)
+        });
+        own.or_else(|| self.cause_on_path(problem, host))
+    }
+
+    fn cause_on_path(&self, problem: &Problem, host: HostId) -> Option<Index> {
+        let network = problem.network?;
+        if problem.kind == Kind::CutOff && !problem.is_local {
+            let uplinks = self.targets.uplinks(host, self.state.owner_id(network));
+            let failures: Option<Vec<_>> =
+                uplinks.iter().map(|uplink| self.failed.get(uplink).copied()).collect();
+            return failures?.first().copied();
+        }
+        let peer = problem.peer.filter(|_| matches!(problem.kind, Kind::LinkDown | Kind::SickPath))?;
+        let cut_off = || [host, peer].into_iter().find_map(|end| self.cut_off.get(&(network, end)));
+        self.failed.get(&peer).or_else(cut_off).copied()
+    }
+
+    /// Redundancy that maintenance takes away has its own alarm, since the maintenance has none.
+    fn cause_in_pool(&self, problem: &Problem) -> Option<Index> {
+        let network = self.state.networks().get(&problem.network?)?;
+        let candidates = |pool| {
+            self.state.hosts_of(pool).filter(|host| host.is_participant() && !is_excused(self.view, host))
+        };
+        let has_failed = |pool: &PoolId| candidates(*pool).all(|host| self.failed.contains_key(&host.id));
+        let gateway = self.state.gateway_of(network).filter(|_| problem.kind == Kind::Gateway);
+        let pool = problem.pool.or(gateway.map(|(pool, _)| pool).filter(has_failed))?;
+        candidates(pool).find_map(|host| self.failed.get(&host.id).copied())
+    }
+}

@@ -1,0 +1,372 @@
+//! Checks whether the hosts have what the state wants, and whether it works. Pure: from the state and the
+//! leader's view.
+//!
+//! It considers all evidence together. A host that does not answer is broken only if no peer's BFD reports it
+//! as up. Rows that differ are drift only if no change is in progress. A new tunnel is coming up, not down.
+
+use std::{
+    cell::OnceCell,
+    collections::{BTreeMap, BTreeSet},
+};
+
+use asterism_model::{
+    Encapsulation, Host, HostId, Mode, NetworkId, NetworkState, OvsVersion, PrivateNetwork, Qinq, Resilience,
+    Shape, Uplinks, problem::Harm,
+};
+
+use crate::{
+    base::{
+        scope::Scope,
+        tick::Tick,
+        timing::{self, HealthTimeouts},
+    },
+    choices::finding::Finding,
+    evidence::{
+        Evidence,
+        judge::{Verdict, Verdicts, judge},
+    },
+    layout::links::Fabric,
+    reconciler::{LaneStatus, Phase},
+    rows::{
+        diff::{Conflict, diff_within},
+        target::Targets,
+    },
+};
+
+pub use asterism_model::problem::Kind;
+use checked::Checked;
+use flapping::detection_time;
+pub use full_size::unproven_mtu;
+pub use late_learning::late_learning_notes;
+pub use pending::pending;
+pub use problem::{Place, Problem, Severity, Verification};
+pub use shared::{exposing_ports, guest_tags_note, is_detached};
+pub use slowed::slowed_failover;
+
+/// The leader's view, and its time.
+#[derive(Clone, Copy)]
+pub struct View<'a> {
+    pub evidence: &'a Evidence,
+    pub timeouts: &'a HealthTimeouts,
+    pub now: Tick,
+    /// Ordered by host id.
+    pub lanes: &'a [LaneStatus],
+    /// From the last plan.
+    pub findings: &'a [Finding],
+}
+
+impl<'a> View<'a> {
+    pub fn lane(&self, host: HostId) -> Option<&'a LaneStatus> {
+        self.lanes.get(self.lanes.binary_search_by_key(&host, |lane| lane.host).ok()?)
+    }
+}
+
+/// Checks one network, or all.
+pub fn verify(state: &NetworkState, view: View<'_>, only: Option<NetworkId>) -> Verification {
+    let scope = match only {
+        Some(only) => Scope::Networks(BTreeSet::from([only])),
+        None => Scope::All,
+    };
+    verify_within(state, view, &scope)
+}
+
+fn verify_within(state: &NetworkState, view: View<'_>, scope: &Scope) -> Verification {
+    let targets = Targets::of(state);
+    let verdicts = judge(state, view.evidence, view.timeouts, view.now);
+    let checked = Checked::of(state, scope);
+    let owners = &checked.owners;
+    let mut inspector = Inspector {
+        state,
+        view,
+        verdicts: &verdicts,
+        targets: &targets,
+        scope: &checked.scope,
+        checked: &checked,
+        reached: OnceCell::new(),
+        found: Verification::default(),
+    };
+    inspector.found.networks = checked.networks.len();
+    let members = owners.iter().flat_map(|owner| targets.members().of_network(owner));
+    for host in BTreeMap::from_iter(members.map(|host| (host.id, host))).into_values() {
+        inspector.found.hosts += 1;
+        inspector.inspect_host(host);
+    }
+    for network in owners {
+        inspector.inspect_network(network);
+    }
+    inspector.inspect_guest_tags();
+    for [text, remedy] in late_learning_notes(&targets, view.evidence, checked.networks.iter().copied()) {
+        inspector.report_with(Severity::Note, Kind::LateLearning, Place::default(), text, remedy);
+    }
+    inspector.inspect_openings();
+    inspector.inspect_stranded();
+    inspector.inspect_pools(owners);
+    inspector.found.problems.iter_mut().for_each(|problem| checked.resolve(problem));
+    inspector.inspect_paths();
+    inspector.found.problems.sort();
+    inspector.found
+}
+
+struct Inspector<'a> {
+    verdicts: &'a Verdicts,
+    state: &'a NetworkState,
+    view: View<'a>,
+    targets: &'a Targets<'a>,
+    scope: &'a Scope,
+    checked: &'a Checked<'a>,
+    /// See [`Evidence::reached`].
+    reached: OnceCell<BTreeSet<HostId>>,
+    found: Verification,
+}
+
+impl Inspector<'_> {
+    fn report(&mut self, severity: Severity, kind: Kind, place: Place, text: String) {
+        self.report_with(severity, kind, place, text, String::new());
+    }
+
+    fn report_with(&mut self, severity: Severity, kind: Kind, place: Place, text: String, remedy: String) {
+        self.found.problems.push(place.problem(severity, kind, text, remedy));
+    }
+
+    /// For a problem that does more harm than its severity implies.
+    fn report_harmful(&mut self, harm: Harm, problem: Problem) {
+        self.found.problems.push(Problem { harm, ..problem });
+    }
+
+    /// Reports one problem for all of these networks, if there are any.
+    fn report_for(&mut self, networks: &[NetworkId], problem: Problem) {
+        if let [first, others @ ..] = networks {
+            self.found.problems.push(Problem {
+                network: Some(*first),
+                shared_with: others.into(),
+                ..problem
+            });
+        }
+    }
+
+    fn label(&self, host: HostId) -> String {
+        self.state.host_label(host)
+    }
+
+    fn lane(&self, host: HostId) -> Option<&LaneStatus> {
+        self.view.lane(host)
+    }
+
+    fn inspect_host(&mut self, host: &Host) {
+        let (id, label) = (host.id, self.label(host.id));
+        if self.lane(id).is_none_or(LaneStatus::is_untried) && !self.view.evidence.answers(id) {
+            let text = format!("{label}: the leader is still connecting to it");
+            return self.report(Severity::ComingUp, Kind::Unreachable, Place::host(id), text);
+        }
+        if !self.view.evidence.answers(id) {
+            let (severity, word) = if self.reached.get_or_init(|| self.view.evidence.reached()).contains(&id)
+            {
+                (Severity::Degraded, "; its tunnels are up")
+            } else {
+                (Severity::Broken, ", and no tunnel to it is up")
+            };
+            let why = self.lane(id).and_then(|lane| lane.last_error.as_ref());
+            let why = why.map(|why| format!(" ({why})")).unwrap_or_default();
+            let text = format!("{label}: its OVSDB does not answer{word}{why}");
+            return self.report(severity, Kind::Unreachable, Place::host(id), text);
+        }
+        if let Verdict::Dead(why) = self.verdicts.of(id) {
+            let text = format!("{label}: given up: {why}");
+            self.report(Severity::Broken, Kind::Dead, Place::host(id), text);
+        }
+        self.inspect_switch(id, &label);
+        self.inspect_version(id, &label);
+        self.inspect_bfd(host, &label);
+        self.inspect_traffic(id, &label);
+        self.inspect_nics(host, &label);
+        self.inspect_obstacles(id, &label);
+        self.inspect_members(host, &label);
+        self.inspect_rows(id, &label);
+    }
+
+    /// The database also answers when the switch has stopped.
+    fn inspect_switch(&mut self, id: HostId, label: &str) {
+        let lags_since = self.lane(id).and_then(|lane| lane.lags_since);
+        if lags_since.is_some_and(|since| since + self.view.timeouts.come_up <= self.view.now) {
+            let text = format!(
+                "{label}: ovs-vswitchd has not applied its configuration: it has stopped or hangs; restart it"
+            );
+            self.report(Severity::Broken, Kind::InterfaceError, Place::host(id), text);
+        }
+    }
+
+    /// Only a note, since such hosts work within their limits.
+    fn inspect_version(&mut self, id: HostId, label: &str) {
+        let version = self.view.evidence.pictures.get(&id).and_then(|picture| picture.ovs_version.as_ref());
+        let Some(version) = version else { return };
+        if let Some(shortcomings) = version.parse().ok().and_then(OvsVersion::shortcomings) {
+            let text = format!("{label}: Open vSwitch {version} is {shortcomings}; upgrade it");
+            self.report(Severity::Note, Kind::OldSwitch, Place::host(id), text);
+        }
+    }
+
+    fn inspect_bfd(&mut self, host: &Host, label: &str) {
+        if let ms @ 1.. = host.min_bfd_ms {
+            let text = format!(
+                "{label}: its tunnels kept failing briefly, so BFD is slowed to {ms} ms; an outage shows only \
+                after {:?}",
+                detection_time(host)
+            );
+            let problem = Place::host(host.id).problem(Severity::Note, Kind::SlowedBfd, text, String::new());
+            self.report_harmful(Harm::Risk, problem);
+        }
+    }
+
+    fn inspect_obstacles(&mut self, id: HostId, label: &str) {
+        let Some(seen) = self.view.evidence.hosts.get(&id).cloned() else { return };
+        if let Some(why) = &seen.blocked {
+            self.report(Severity::Degraded, Kind::Blocked, Place::host(id), format!("{label}: {why}"));
+        }
+        // A late pool or an old switch blocks many members of a trunk, and is one problem.
+        let is_old = self.view.evidence.pictures.get(&id).is_some_and(|it| it.qinq == Qinq::Missing);
+        let mut groups: BTreeMap<_, (&str, Vec<NetworkId>)> = BTreeMap::new();
+        for (network, why) in
+            seen.blocked_networks.iter().filter(|(network, _)| self.scope.contains(**network))
+        {
+            let delay = self.pool_delay(id, *network);
+            let key =
+                (self.state.owner_id(*network), delay, (delay.is_none() && !is_old).then_some(*network));
+            groups.entry(key).or_insert((why, Vec::new())).1.push(*network);
+        }
+        for ((_, delay, _), (why, networks)) in groups {
+            let pool = self.state.pool_of(id).filter(|_| delay.is_some()).map(|it| self.state.pool_label(it));
+            let remedy = pool.map(|pool| {
+                format!("see `asterctl pool show {pool}` for the progress of its pool, and for obstacles")
+            });
+            let mut text = format!("{label}: {why}");
+            if networks.len() > 1 {
+                text += &format!("; this affects {}", self.checked.label_of(&networks));
+            }
+            let severity = delay.unwrap_or(Severity::Broken);
+            self.report_for(
+                &networks,
+                Place::host(id).problem(severity, Kind::Blocked, text, remedy.unwrap_or_default()),
+            );
+        }
+    }
+
+    fn inspect_rows(&mut self, id: HostId, label: &str) {
+        let Some(picture) = self.view.evidence.pictures.get(&id).cloned() else { return };
+        let mut target = self.targets.part(id, self.checked.with_bridges(id));
+        if *self.scope == Scope::All {
+            target.bridges.extend(self.targets.carriers(id));
+        }
+        let found = diff_within(self.scope, &target, &picture);
+        self.inspect_conflicts(id, label, &found.conflicts);
+        let rows = found.diff.len();
+        if rows > 0 {
+            let (severity, kind, [one, several]) = if self.is_worked_on(id) {
+                (Severity::Note, Kind::Changing, ["row is being changed", "rows are being changed"])
+            } else {
+                (
+                    Severity::Degraded,
+                    Kind::Drift,
+                    ["row differs from the target", "rows differ from the target"],
+                )
+            };
+            let word = if rows == 1 { one } else { several };
+            self.report(severity, kind, Place::host(id), format!("{label}: {rows} {word}"));
+        }
+    }
+
+    /// The conflicts of the host's lane that concern the checked networks and block none of them.
+    fn inspect_conflicts(&mut self, id: HostId, label: &str, in_scope: &BTreeSet<Conflict>) {
+        let Some(lane) = self.lane(id) else { return };
+        let mut conflicts = lane.conflicts.clone();
+        conflicts.retain(|why| !lane.evidence.blocked_networks.values().any(|blocked| blocked == why));
+        conflicts.retain(|why| *self.scope == Scope::All || in_scope.iter().any(|it| it.to_string() == *why));
+        for explained in in_scope.iter().filter(|it| self.is_about_stranded(id, it)).map(Conflict::to_string)
+        {
+            conflicts.retain(|why| *why != explained);
+        }
+        for why in conflicts {
+            self.report(Severity::Degraded, Kind::Blocked, Place::host(id), format!("{label}: {why}"));
+        }
+    }
+
+    /// Whether a change for the difference is in progress.
+    fn is_worked_on(&self, host: HostId) -> bool {
+        let is_left = self.lane(host).is_some_and(|lane| {
+            let is_done = matches!(lane.phase, Phase::Ready { .. }) && lane.settled_at.is_some();
+            matches!(lane.phase, Phase::Blocked { .. }) || is_done && lane.postponed.withheld.is_empty()
+        });
+        !is_left && self.state.settings().mode == Mode::Active
+    }
+
+    /// The severity of a missing bridge that the host's pool has to create; `None` if this is not the case.
+    fn pool_delay(&self, host: HostId, network: NetworkId) -> Option<Severity> {
+        let lane = self.lane(host)?;
+        let since = lane.pool_service.awaited_since(*lane.awaits_pool.get(&network)?);
+        Some(if since + timing::POOL_WORK > self.view.now { Severity::ComingUp } else { Severity::Broken })
+    }
+
+    /// Checks the tunnels of a trunk, or of a network that has its own.
+    fn inspect_network(&mut self, network: &PrivateNetwork) {
+        let topology = self.state.topologies().get(&network.id);
+        let has_stars = topology.map_or(network.shape != Shape::Mesh, |topology| !topology.is_mesh());
+        if has_stars {
+            self.inspect_stars(network);
+        } else if topology.is_none() {
+            let text = format!("network {}: its tunnels are not planned yet", self.checked.label(network));
+            self.report(Severity::ComingUp, Kind::ComingUp, Place::network(network.id), text);
+        }
+        self.inspect_left_out(network);
+        let (name, place) = (self.checked.label(network), Place::network(network.id));
+        let targets = self.targets;
+        let mut transports = targets.members().of_network(network).filter_map(|it| network.transport_of(it));
+        let is_gre = network.is_encrypted && network.encapsulation == Encapsulation::Gre;
+        if is_gre && transports.any(|transport| transport.address.is_ipv6()) {
+            let text = format!(
+                "network {name}: no frame leaves a host, since IPsec does not encrypt GRE over IPv6; move its VMs to \
+                a network with vxlan or geneve"
+            );
+            self.report(Severity::Broken, Kind::NotEncrypting, place, text);
+        }
+        for host in targets.members().of_network(network) {
+            if has_stars && network.resilience == Resilience::Dual && host.uplinks == Uplinks::One {
+                let text = format!("network {name}: {} cannot bond: it has one uplink", self.label(host.id));
+                self.report(Severity::Note, Kind::OneUplink, place.at(host.id), text);
+            }
+        }
+        if let Some(fabric) = Fabric::of(targets.members(), network) {
+            for (host, uplinks) in fabric.links() {
+                self.inspect_uplinks(network, host, &uplinks);
+            }
+            self.inspect_flapping(&fabric);
+            self.inspect_detours(network, &fabric);
+            self.inspect_gateways(&fabric);
+            for pair in fabric.direct_links() {
+                self.inspect_direct_link(network, pair, !has_stars);
+            }
+        }
+        for finding in self.view.findings.iter().filter(|finding| finding.network() == network.id) {
+            if matches!(finding, Finding::Waiting { .. }) {
+                let text = format!("network {name}: {}", finding.describe(self.state));
+                self.report(Severity::Note, Kind::Moving, place, text);
+            }
+        }
+    }
+}
+
+mod binding;
+mod checked;
+mod flapping;
+mod full_size;
+mod gateway;
+mod late_learning;
+mod links;
+mod paths;
+mod pending;
+mod pools;
+mod problem;
+mod removals;
+mod shared;
+mod slowed;
+mod stars;
+mod traffic;
+mod vlan_proof;

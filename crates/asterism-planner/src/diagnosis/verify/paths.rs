@@ -1,0 +1,248 @@
+//! Reports what test packets show: one problem for each host, link or pool that is to blame.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use asterism_model::{HostId, Listing, PoolId, PrivateNetwork, problem::Harm};
+
+use super::{Inspector, Kind, Place, Problem, Severity};
+use crate::{
+    base::{tick::Tick, timing},
+    evidence::paths::{Culprit, End, Fault, MeasuredPath, Pair, Readiness, pair_of, tag_size, tunnel_pairs},
+    layout::links::Fabric,
+};
+
+/// What a problem is about.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Subject {
+    SickHost(End),
+    Saturated(HostId),
+    Link([PoolId; 2]),
+    Pool(PoolId),
+    Path { hosts: [HostId; 2], has_witnesses: bool },
+}
+
+/// A fault as its subject sees it, and when it was last measured.
+type Finding = (Subject, Fault, Tick);
+
+impl Inspector<'_> {
+    /// Its problems name networks, never trunks.
+    pub(super) fn inspect_paths(&mut self) {
+        let (evidence, targets) = (self.view.evidence, self.targets);
+        if evidence.measured.hosts.is_empty() {
+            return self.inspect_open_alarms();
+        }
+        let (mut used, mut areas) = (BTreeMap::new(), BTreeSet::new());
+        for fabric in self.checked.owners.iter().filter_map(|owner| Fabric::of(targets.members(), owner)) {
+            let mut findings: BTreeMap<Subject, (Fault, Tick)> = BTreeMap::new();
+            for hosts in tunnel_pairs(&fabric).filter(|hosts| hosts.iter().all(|it| evidence.answers(*it))) {
+                let pair = pair_of(self.state, fabric.network(), hosts);
+                let Some((pair, path)) = pair.and_then(|it| evidence.measured.paths.get_key_value(&it))
+                else {
+                    continue;
+                };
+                used.insert(*pair, path);
+                for end in pair {
+                    let sickness = evidence.measured.sick.get(end);
+                    findings.extend(sickness.map(|it| (Subject::SickHost(*end), (it.fault, it.measured_at))));
+                }
+                if let Some((subject, fault, at)) = self.examine_path(hosts, path) {
+                    findings
+                        .entry(subject)
+                        .and_modify(|it| *it = (it.0.merge(fault), it.1.max(at)))
+                        .or_insert((fault, at));
+                }
+            }
+            for (subject, (fault, at)) in findings {
+                let problem = self.path_problem(fabric.network(), (subject, fault, at));
+                self.found.problems.extend(problem.filter(|it| it.host.is_some() || areas.insert(subject)));
+            }
+        }
+        let times = used.values().filter_map(|path| path.history.measured_at());
+        self.found.measured_paths = times.clone().count();
+        self.found.oldest_measurement = times.min().map(|at| self.view.now.since(at));
+        self.inspect_unmeasured(&used);
+        self.inspect_open_alarms();
+    }
+
+    /// A fault that no sick host explains. It waits while the comparison may still find one.
+    fn examine_path(&self, hosts: [HostId; 2], path: &MeasuredPath) -> Option<Finding> {
+        let (history, [first, second]) = (&path.history, [hosts[0].min(hosts[1]), hosts[0].max(hosts[1])]);
+        let (has_lasted, at) =
+            (history.troubled_since()? + timing::BLAME <= self.view.now, history.measured_at()?);
+        let Some(fault) = history.fault() else {
+            // Of two saturated hosts, the center carries more.
+            let busy = hosts
+                .into_iter()
+                .max_by_key(|host| self.view.evidence.measured.saturated_at(*host).is_some())?;
+            let fault = Fault::Loss(history.congestion().filter(|_| has_lasted)?);
+            return Some((Subject::Saturated(busy), fault.seen_from(busy == first), at));
+        };
+        let (subject, viewer) = match path.culprit? {
+            Culprit::Link(link) if self.state.pool_of(first) == Some(link.pools()[0]) => {
+                (Subject::Link(link.pools()), first)
+            }
+            Culprit::Link(link) => (Subject::Link(link.pools()), second),
+            Culprit::Pool(pool) => (Subject::Pool(pool), first),
+            culprit @ (Culprit::Path | Culprit::Unknown) => {
+                (Subject::Path { hosts, has_witnesses: culprit == Culprit::Path }, hosts[0])
+            }
+        };
+        let is_settled = has_lasted || matches!(fault, Fault::Limit { .. }) && !history.has_new_limit();
+        is_settled.then(|| (subject, fault.seen_from(viewer == first), at))
+    }
+
+    /// `None` if the checked networks don't suffer from it, or a limit is not exact yet.
+    fn path_problem(&self, owner: &PrivateNetwork, (subject, fault, at): Finding) -> Option<Problem> {
+        let members = self.checked.networks.iter().filter(|it| it.trunk.unwrap_or(it.id) == owner.id);
+        let mut affected = members.filter(|it| fault.affects(it.mtu + tag_size(it)));
+        let network = affected.next()?;
+        let Wording { name, directions: [there, back], parts } = self.wording(subject);
+        let (what, remedy) = match fault {
+            Fault::Loss([sent, received]) => (
+                format!("loses {sent} of the packets {there}, and {received} {back}"),
+                format!("look for errors and overload on {parts}"),
+            ),
+            Fault::Limit { is_exact: false, .. } => return None,
+            Fault::Limit { largest, .. } => {
+                let (name, passes) = (&network.name, largest - tag_size(network));
+                (
+                    format!(
+                        "drops large packets: the largest MTU that passes is {passes}, and network {name} has {}",
+                        network.mtu
+                    ),
+                    format!(
+                        "raise the MTU by {} on {parts}, or run `asterctl network update {name} --mtu {passes}`",
+                        network.mtu - passes
+                    ),
+                )
+            }
+        };
+        let text = format!("{name} {what} (measured {} s ago)", self.view.now.since(at).as_secs());
+        let of_area = Problem {
+            harm: Harm::Loss,
+            ..Place::default().problem(Severity::Degraded, Kind::SickPath, text, remedy)
+        };
+        let at_host = |host| Problem {
+            host: Some(host),
+            network: Some(network.id),
+            shared_with: affected.clone().map(|it| it.id).collect(),
+            ..of_area.clone()
+        };
+        Some(match subject {
+            Subject::SickHost(end) => Problem { kind: Kind::SickHost, ..at_host(end.host) },
+            Subject::Saturated(host) => {
+                Problem { kind: Kind::Saturated, harm: Harm::Risk, remedy: String::new(), ..at_host(host) }
+            }
+            Subject::Link(pools) => Problem { kind: Kind::LossyLink, pools: pools.into(), ..of_area },
+            Subject::Pool(pool) => Problem { pools: vec![pool], ..of_area },
+            Subject::Path { hosts: [host, peer], has_witnesses } => {
+                let is_spare = self
+                    .view
+                    .evidence
+                    .view(owner.id, host)
+                    .is_some_and(|it| it.active().is_some() && !it.sends_by(peer));
+                let harm = if is_spare { Harm::Risk } else { Harm::Loss };
+                let blame = match has_witnesses {
+                    true => "other paths of both hosts work",
+                    false => "there are too few witnesses to tell which host is at fault",
+                };
+                Problem {
+                    peer: Some(peer),
+                    harm,
+                    text: format!("{}; {blame}", of_area.text),
+                    ..at_host(host)
+                }
+            }
+        })
+    }
+
+    fn wording(&self, subject: Subject) -> Wording {
+        let (of_host, both_ways) =
+            (["that it sends", "of those to it"], ["in one direction", "in the other"]);
+        let pool = |pool| self.state.pool_label(pool);
+        let (name, directions, parts) = match subject {
+            Subject::SickHost(End { host, address, .. }) => (
+                format!("{}: it", self.label(host)),
+                of_host,
+                format!("the NIC and the switch port of {address}"),
+            ),
+            Subject::Saturated(host) => {
+                (format!("{}: it is saturated, and", self.label(host)), of_host, String::new())
+            }
+            Subject::Link([one, other]) => (
+                format!("the link between pools {} and {}", pool(one), pool(other)),
+                ["from the first", "from the second"],
+                "the routers and links between them".into(),
+            ),
+            Subject::Pool(all) => {
+                (format!("pool {}: each path between its hosts", pool(all)), both_ways, "its switches".into())
+            }
+            Subject::Path { hosts: [host, peer], has_witnesses } => (
+                format!("{}: its path to {}", self.label(host), self.label(peer)),
+                of_host,
+                format!("{}the switches between them", if has_witnesses { "" } else { "both NICs and " }),
+            ),
+        };
+        Wording { name, directions, parts }
+    }
+
+    /// One note for all hosts.
+    fn inspect_unmeasured(&mut self, used: &BTreeMap<Pair, &MeasuredPath>) {
+        let (evidence, mut reasons) = (self.view.evidence, BTreeMap::new());
+        let has_lasted = |since: Tick| since + timing::PATH_PROOF <= self.view.now;
+        // A host whose tunnels are down has a problem that says more.
+        for (pair, path) in used
+            .iter()
+            .filter(|(it, _)| evidence.joined_since(it[0].host, it[1].host).is_some_and(has_lasted))
+        {
+            for host in pair.map(|end| end.host) {
+                let why = match evidence.measured.hosts.get(&host) {
+                    Some(Readiness::Unable(why)) => (*why).into(),
+                    Some(Readiness::Absent { since }) if has_lasted(*since) => {
+                        let target = evidence.pictures.get(&host).and_then(|it| it.callback.as_deref());
+                        format!(
+                            "its switch does not reach the leader at {}",
+                            target.unwrap_or("its OpenFlow port")
+                        )
+                    }
+                    Some(Readiness::Ready) if path.is_silent() => {
+                        "no test packet passes one of its paths".into()
+                    }
+                    _ => continue,
+                };
+                reasons.insert(host, why);
+            }
+        }
+        let Some((first, why)) = reasons.first_key_value() else { return };
+        let hosts = Listing::from_iter(reasons.keys().map(|host| self.label(*host)));
+        let text = format!("the paths of {hosts} are not measured; {}: {why}", self.label(*first));
+        let remedy = "PATHS: Paths are not measured; or run `asterctl settings --measure-paths off`".into();
+        self.report_with(Severity::Note, Kind::NotMeasured, Place::default(), text, remedy);
+    }
+
+    /// A new leader has no results yet, and must not call a fault mended that the last one has found.
+    fn inspect_open_alarms(&mut self) {
+        let is_found = |it: &Problem| it.kind.is_measured() && it.severity == Severity::Degraded;
+        if Some(self.view.now) < self.view.evidence.measured.inherits_faults_until
+            && !self.found.problems.iter().any(is_found)
+        {
+            let text =
+                "the last leader found paths that lose packets, and this one is still measuring".into();
+            self.report_with(
+                Severity::ComingUp,
+                Kind::NotMeasured,
+                Place::default(),
+                text,
+                "see `asterctl alarm list`".into(),
+            );
+        }
+    }
+}
+
+struct Wording {
+    /// The beginning of the sentence.
+    name: String,
+    directions: [&'static str; 2],
+    /// Where to look.
+    parts: String,
+}

@@ -1,0 +1,59 @@
+//! What the [`super::VmTracker`] reports: changes of VM interfaces, and duplicate MAC addresses.
+
+use asterism_model::{HostId, NetworkId, NetworkState, problem::Harm};
+
+use crate::diagnosis::verify::{Kind, Problem, Severity};
+
+/// A change of one interface of a VM.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VmEvent {
+    pub change: VmChange,
+    pub network: NetworkId,
+    pub host: HostId,
+    pub port: String,
+    /// The VM's id and the MAC address; empty if the host does not report them.
+    pub vm: String,
+    pub mac: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum VmChange {
+    Appeared,
+    Moved { from: HostId },
+    Disappeared,
+    DuplicateMac { other: HostId },
+    DuplicateMacResolved,
+}
+
+/// A MAC address that several ports of one network use, or may use, and no migration explains.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DuplicateMac {
+    pub network: NetworkId,
+    pub mac: String,
+    pub ports: Vec<(HostId, String)>,
+}
+
+impl DuplicateMac {
+    /// One problem for each port.
+    pub fn problems<'a>(&'a self, state: &'a NetworkState) -> impl Iterator<Item = Problem> + 'a {
+        let place = |(host, port): &(HostId, String)| format!("port {port} on {}", state.host_label(*host));
+        let others = self.ports.iter().cycle().skip(1);
+        self.ports.iter().zip(others).map(move |(own, other)| Problem {
+            severity: Severity::Degraded,
+            network: Some(self.network),
+            host: Some(own.0),
+            peer: None,
+            kind: Kind::DuplicateMac,
+            pool: None,
+            text: format!("{} has the same MAC address {} as {}", place(own), self.mac, place(other)),
+            remedy:
+                "give one VM another MAC address, or stop the copy that should not run; let a migration end"
+                    .into(),
+            ports: vec![own.1.clone()],
+            pools: Vec::new(),
+            shared_with: [].into(),
+            is_local: false,
+            harm: Harm::Loss,
+        })
+    }
+}

@@ -1,0 +1,107 @@
+//! How fit a host is for a role, by its test packets and by its BFD.
+
+use std::fmt;
+
+use asterism_model::{
+    Detection, Host, HostId, NetworkState, PoolLink, PrivateNetwork, path_bridge::TrafficLevel,
+};
+
+use super::{Culprit, End, Fault, PathTable};
+use crate::{
+    base::{tick::Tick, timing},
+    layout::budget::wanted_ms,
+};
+
+/// The best comes first. Any host is better than no center.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Health {
+    /// Or not measured.
+    Well,
+    Suspected,
+    Recovering,
+    Slowed,
+    /// Its BFD had to be slowed, and traffic does not explain that.
+    Stalling,
+    Lossy,
+    DropsLargePackets,
+}
+
+impl Health {
+    /// Whether the host should give up its roles.
+    pub fn is_sick(self) -> bool {
+        self >= Self::Stalling
+    }
+}
+
+/// Continues "it is".
+impl fmt::Display for Health {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Well => f.write_str("able"),
+            Self::Suspected => f.write_str("being examined: test packets to several hosts were lost"),
+            Self::Recovering => write!(f, "recovering: it must be well for {:?}", timing::RECOVERY),
+            Self::Slowed => f.write_str("passed over while its BFD is slowed"),
+            Self::Stalling => f.write_str("sick: its BFD had to be slowed"),
+            Self::Lossy => f.write_str("sick: it loses packets"),
+            Self::DropsLargePackets => f.write_str("sick: it drops large packets"),
+        }
+    }
+}
+
+impl PathTable {
+    pub fn health(&self, state: &NetworkState, owner: &PrivateNetwork, host: &Host) -> Health {
+        let Some(end) = self.hosts.get(&host.id).and_then(|_| End::of(state, owner, host.id)) else {
+            return Health::Well;
+        };
+        match self.sick.get(&end).map(|it| it.fault).filter(|it| it.affects(self.size_of(owner))) {
+            Some(Fault::Limit { .. }) => Health::DropsLargePackets,
+            Some(Fault::Loss(_)) => Health::Lossy,
+            None if is_slowed(host) && self.stalling.contains(&host.id) => Health::Stalling,
+            None if is_slowed(host) => Health::Slowed,
+            None if self.recovering.contains_key(&end) => Health::Recovering,
+            None if self.suspects.contains(&end) => Health::Suspected,
+            None => Health::Well,
+        }
+    }
+
+    /// Whether a host began to lose packets when it got its traffic, which it still has.
+    pub(crate) fn suffers_from_role(&self, end: End, got_role: Tick) -> bool {
+        self.traffic.get(&end.host) > Some(&TrafficLevel::Quiet)
+            && self.sick.get(&end).is_some_and(|it| {
+                matches!(it.fault, Fault::Loss(_)) && it.since <= got_role + timing::LOSS_WITH_ROLE
+            })
+    }
+
+    /// Whether test packets show that the host loses packets of any size.
+    pub(crate) fn is_lossy(&self, host: HostId) -> bool {
+        self.sick.iter().any(|(end, it)| end.host == host && matches!(it.fault, Fault::Loss(_)))
+    }
+
+    /// The same for a link between pools.
+    pub(crate) fn is_lossy_link(&self, link: PoolLink) -> bool {
+        let mut paths = self.paths.values().filter(|path| path.culprit == Some(Culprit::Link(link)));
+        paths.any(|path| matches!(path.history.fault(), Some(Fault::Loss(_))))
+    }
+
+    pub(crate) fn note_slowed(&mut self, host: HostId, now: Tick) {
+        self.slowed.insert(host, now);
+    }
+
+    /// A host stalls by its own fault if no other one of its pool does, and none was saturated.
+    pub(super) fn judge_slowed(&mut self, state: &NetworkState, now: Tick) {
+        for (host, _) in self.slowed.extract_if(.., |_, at| *at + timing::TRAFFIC_KNOWN <= now) {
+            let mut pool = state.pool_of(host).into_iter().flat_map(|pool| state.hosts_of(pool));
+            let is_excused =
+                pool.any(|it| it.id != host && is_slowed(it) || self.saturated_at.contains_key(&it.id));
+            if !is_excused && self.traffic.contains_key(&host) {
+                self.stalling.insert(host);
+            }
+        }
+        self.stalling.retain(|host| state.hosts().get(host).is_some_and(is_slowed));
+    }
+}
+
+/// A host that only can't keep up with fast detection is not.
+pub(crate) fn is_slowed(host: &Host) -> bool {
+    host.min_bfd_ms > wanted_ms(Detection::Normal)
+}

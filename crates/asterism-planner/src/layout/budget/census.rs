@@ -1,0 +1,210 @@
+//! Counts the tunnels of each host.
+//!
+//! Tunnels are counted per pool and per center or standby, not one by one: all leaves of a pool have the same
+//! number, and a pool has at most two other hosts.
+
+use std::collections::BTreeMap;
+
+use asterism_model::{
+    Authentication, Host, HostId, PoolAttachment, PoolId, PrivateNetwork, Shape, Topology, TransportName,
+    Uplinks, Wiring,
+};
+
+use super::{BfdClass, Sessions};
+use crate::layout::{links::Fabric, participants::Participants};
+
+/// The tunnels of one host.
+#[derive(Clone, Copy)]
+pub(super) struct Tunnels {
+    /// Sentinels count as normal ones.
+    pub sessions: Sessions,
+    pub networks: u32,
+}
+
+/// The tunnels of all hosts that have any.
+pub(super) fn count(members: &Participants<'_>) -> BTreeMap<HostId, Tunnels> {
+    let mut census = Census::of(members);
+    for (id, topology) in members.state().topologies() {
+        if let Some(network) = members.state().network_or_trunk(*id) {
+            census.count(network, topology);
+        }
+    }
+    census.close()
+}
+
+/// Adds up tunnels by class.
+#[derive(Debug, Clone, Copy, Default)]
+struct Count {
+    normal: i64,
+    fast: i64,
+    mesh: i64,
+}
+
+impl Count {
+    fn plus(self, other: Self) -> Self {
+        Self {
+            normal: self.normal + other.normal,
+            fast: self.fast + other.fast,
+            mesh: self.mesh + other.mesh,
+        }
+    }
+
+    fn add(&mut self, class: BfdClass, count: i64) {
+        match class {
+            BfdClass::Sentinel | BfdClass::Normal => self.normal += count,
+            BfdClass::Fast => self.fast += count,
+            BfdClass::Mesh => self.mesh += count,
+        }
+    }
+}
+
+/// The key of a pool's networks that span the same hosts: the transport, and for encrypted networks how their
+/// hosts authenticate.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct HostGroup<'a> {
+    pool: PoolId,
+    transport: &'a TransportName,
+    ipsec: Option<Authentication>,
+}
+
+impl<'a> HostGroup<'a> {
+    pub fn of(network: &'a PrivateNetwork, pool: PoolId, attachment: &'a PoolAttachment) -> Self {
+        Self { pool, transport: &attachment.transport, ipsec: network.ipsec() }
+    }
+
+    /// All groups that a host belongs to.
+    fn under(host: &'a Host) -> impl Iterator<Item = Self> {
+        let encrypting = host.authentication().map(Some);
+        host.transports.keys().flat_map(move |transport| {
+            let ipsec = [None].into_iter().chain(encrypting);
+            ipsec.map(move |ipsec| Self { pool: host.pool, transport, ipsec })
+        })
+    }
+}
+
+/// The number of tunnels that every leaf of one group has.
+#[derive(Default)]
+struct Leaves {
+    /// The number of networks that span the group.
+    networks: u32,
+    /// For hosts with active-backup bonds.
+    several: Count,
+    /// For hosts without them.
+    one: Count,
+}
+
+struct Census<'a> {
+    members: &'a Participants<'a>,
+    /// The number of hosts in each group, with and without bonds.
+    sizes: BTreeMap<HostGroup<'a>, (i64, i64)>,
+    leaves: BTreeMap<HostGroup<'a>, Leaves>,
+    /// The additional tunnels of centers and standbys.
+    heads: BTreeMap<HostId, Count>,
+}
+
+impl<'a> Census<'a> {
+    fn of(members: &'a Participants<'a>) -> Self {
+        let mut sizes: BTreeMap<HostGroup<'_>, (i64, i64)> = BTreeMap::new();
+        for host in members.all() {
+            for group in HostGroup::under(host) {
+                let (several, one) = sizes.entry(group).or_default();
+                match host.uplinks {
+                    Uplinks::Several => *several += 1,
+                    Uplinks::One => *one += 1,
+                }
+            }
+        }
+        Self { members, sizes, leaves: BTreeMap::new(), heads: BTreeMap::new() }
+    }
+
+    fn count(&mut self, network: &'a PrivateNetwork, topology: &'a Topology) {
+        let members = self.members;
+        let fabric = Fabric::with(members, network, topology);
+        for (pool, attachment) in &network.pools {
+            let group = HostGroup::of(network, *pool, attachment);
+            self.leaves.entry(group).or_default().networks += 1;
+        }
+        match topology.wiring {
+            Wiring::Stars => {}
+            Wiring::Probing => {
+                for host in fabric.direct_links().flatten() {
+                    self.heads.entry(host).or_default().add(BfdClass::Mesh, 1);
+                }
+            }
+            Wiring::Mesh => return self.count_mesh(network),
+        }
+        let class = BfdClass::from(network.detection);
+        if network.shape == Shape::OneStar {
+            for (host, uplinks) in fabric.links() {
+                self.heads.entry(host).or_default().add(class, number(uplinks.len()));
+                for above in uplinks {
+                    self.heads.entry(above).or_default().add(class, 1);
+                }
+            }
+            return;
+        }
+        for (pool, star) in &topology.stars {
+            let Some(attachment) = network.pools.get(pool) else { continue };
+            let group = HostGroup::of(network, *pool, attachment);
+            let takes_part =
+                |host: HostId| members.get(host).filter(|host| host.pool == *pool && network.spans(host));
+            let center = takes_part(star.center.holder);
+            let standby = star.standby.and_then(takes_part);
+            let heads: Vec<&Host> = center.into_iter().chain(standby).collect();
+            let uplinks_of = |host: &Host| match host.uplinks {
+                Uplinks::Several => heads.len(),
+                Uplinks::One => heads.len().min(1),
+            };
+            let (mut several, mut one) = self.sizes.get(&group).copied().unwrap_or_default();
+            let leaves = self.leaves.entry(group).or_default();
+            leaves.several.add(class, number(heads.len()));
+            leaves.one.add(class, number(heads.len().min(1)));
+            for head in &heads {
+                match head.uplinks {
+                    Uplinks::Several => several -= 1,
+                    Uplinks::One => one -= 1,
+                }
+            }
+            for (place, head) in heads.iter().enumerate() {
+                // Hosts with one uplink use the first.
+                let below = several + if place == 0 { one } else { 0 };
+                let uplinks = fabric.uplinks(head);
+                let own = below + number(uplinks.len()) - number(uplinks_of(head));
+                self.heads.entry(head.id).or_default().add(class, own);
+                for above in uplinks {
+                    self.heads.entry(above).or_default().add(class, 1);
+                }
+            }
+        }
+    }
+
+    fn count_mesh(&mut self, network: &'a PrivateNetwork) {
+        let peers = number(self.members.of_network(network).count().saturating_sub(1));
+        for (pool, attachment) in &network.pools {
+            let group = HostGroup::of(network, *pool, attachment);
+            let leaves = self.leaves.entry(group).or_default();
+            leaves.several.add(BfdClass::Mesh, peers);
+            leaves.one.add(BfdClass::Mesh, peers);
+        }
+    }
+
+    fn close(self) -> BTreeMap<HostId, Tunnels> {
+        let of_host = |host: &Host| {
+            let groups = || HostGroup::under(host).filter_map(|group| self.leaves.get(&group));
+            let as_leaf = groups().map(|leaves| match host.uplinks {
+                Uplinks::Several => leaves.several,
+                Uplinks::One => leaves.one,
+            });
+            let all = as_leaf.chain(self.heads.get(&host.id).copied()).fold(Count::default(), Count::plus);
+            let [normal, fast, mesh] = [all.normal, all.fast, all.mesh].map(|it| it.try_into().unwrap_or(0));
+            let sessions = Sessions { sentinels: 0, normal, fast, mesh };
+            let networks = groups().map(|leaves| leaves.networks).sum();
+            (sessions.total() > 0).then_some((host.id, Tunnels { sessions, networks }))
+        };
+        self.members.all().filter_map(of_host).collect()
+    }
+}
+
+fn number(count: usize) -> i64 {
+    i64::try_from(count).unwrap_or(i64::MAX)
+}

@@ -1,0 +1,316 @@
+//! Chooses the BFD intervals of each host: as short as its networks ask for, within the packets per second
+//! that the host may send.
+//!
+//! The interval depends on the number of the host's tunnels. It changes in coarse steps, so that rows change
+//! rarely. Meshes are slowed down first, since no failover waits for their BFD. Networks with fast detection
+//! follow, then all others. Both ends of a tunnel use the longer of their two intervals (RFC 5880 §6.8.3), so
+//! a host never sends more because of a peer.
+//!
+//! One tunnel between two hosts is their *sentinel*, and is slowed down last. When it fails, the leader
+//! concludes that the others have failed too (`reconciler/hosts/sentinels`).
+//!
+//! With more than a few networks only sentinels are fast. Otherwise BFD alone would overload a small host,
+//! and all tunnels would go down. A userspace switch serves all of its bridges each time that a packet wakes
+//! it, so its sentinels slow down too, and its budget shrinks.
+//!
+//! Tunnels on a link between pools that loses packets keep their intervals, and get a higher multiplier.
+
+mod census;
+mod sentinels;
+
+use std::{collections::BTreeMap, time::Duration};
+
+use asterism_model::{
+    ClusterSettings, Datapath, Detection, HostId, NetworkId, PoolId, PoolLink, PrivateNetwork,
+};
+
+use crate::{base::timing, layout::participants::Participants};
+use census::Tunnels;
+use sentinels::Sentinels;
+
+/// Intervals in milliseconds for networks with fast detection, while all others use the first of
+/// [`STEPS_MS`].
+const FAST_STEPS_MS: [u32; 5] = [15, 20, 30, 50, 100];
+/// Intervals in milliseconds for all networks. The last one is for hosts with more tunnels than any budget
+/// allows. Three such intervals are half a minute; by then an election has followed from other evidence.
+const STEPS_MS: [u32; 10] = [100, 150, 200, 300, 500, 1000, 2000, 3000, 5000, SLOWEST_MS];
+const SLOWEST_MS: u32 = 10_000;
+/// The interval in milliseconds to which meshes are slowed down before any other network is.
+const SLOW_MESH_MS: u32 = 1000;
+
+/// The number of networks up to which all tunnels of a host are fast. A greater budget raises this number.
+const FEW_NETWORKS: u32 = 4;
+/// The shortest intervals on a host with more networks, for each network that it has.
+const PER_NETWORK: Shortest = Shortest { sentinel_ms: 5, other_ms: 150 };
+/// Only the budget makes an interval longer than this. A new tunnel needs up to two intervals to come up.
+const IDLE_MS: u32 = 3000;
+
+/// How many packets in a row must be lost before a tunnel is down (RFC 5880 §6.8.4, Detect Mult; the default
+/// of Open vSwitch).
+pub(crate) const LOST_IN_A_ROW: u32 = 3;
+
+/// The interval in milliseconds that a network asks for. Its hosts use it as long as their budgets allow.
+pub fn wanted_ms(detection: Detection) -> u32 {
+    match detection {
+        Detection::Normal => STEPS_MS[0],
+        Detection::Fast => FAST_STEPS_MS[0],
+    }
+}
+
+/// Tunnels of a host that share one BFD interval.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BfdClass {
+    /// Tunnels with normal detection that stand for others.
+    Sentinel,
+    Normal,
+    Fast,
+    /// Direct tunnels, whatever the network's detection.
+    Mesh,
+}
+
+const CLASSES: [BfdClass; 4] = [BfdClass::Sentinel, BfdClass::Normal, BfdClass::Fast, BfdClass::Mesh];
+
+impl From<Detection> for BfdClass {
+    fn from(detection: Detection) -> Self {
+        match detection {
+            Detection::Normal => Self::Normal,
+            Detection::Fast => Self::Fast,
+        }
+    }
+}
+
+/// The BFD load of every host in one state.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Budget {
+    hosts: BTreeMap<HostId, BfdLoad>,
+    /// Empty while no tunnel with normal detection is slowed down.
+    sentinels: Sentinels,
+    /// Of the links that lose packets.
+    multipliers: BTreeMap<PoolLink, u32>,
+    /// The pool of each host. Empty without such links.
+    pools: BTreeMap<HostId, PoolId>,
+}
+
+/// The number of a host's tunnels, and their BFD intervals.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BfdLoad {
+    pub sessions: Sessions,
+    /// The packets per second that the host may send.
+    pub budget: u32,
+    /// Interval in milliseconds on sentinels.
+    pub sentinel_ms: u32,
+    /// Interval in milliseconds on other tunnels with normal detection.
+    pub normal_ms: u32,
+    /// Interval in milliseconds in networks with fast detection.
+    pub fast_ms: u32,
+    /// Interval in milliseconds in meshes.
+    pub mesh_ms: u32,
+}
+
+/// The number of a host's tunnels, by class.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Sessions {
+    pub sentinels: u32,
+    pub normal: u32,
+    pub fast: u32,
+    pub mesh: u32,
+}
+
+impl Sessions {
+    pub fn total(self) -> u32 {
+        [self.sentinels, self.normal, self.fast, self.mesh].into_iter().fold(0, u32::saturating_add)
+    }
+}
+
+/// Lower bounds for intervals, except in networks with fast detection.
+#[derive(Debug, Clone, Copy, Default)]
+struct Shortest {
+    sentinel_ms: u32,
+    other_ms: u32,
+}
+
+/// The longest times until a star's failed tunnel is out of use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Noticed {
+    /// Until its own BFD is down.
+    pub without_leader: Duration,
+    /// Until that, or until the leader has followed its sentinel.
+    pub with_leader: Duration,
+}
+
+impl BfdLoad {
+    /// The load of a host with this datapath, in a cluster with this budget.
+    fn on(datapath: Datapath, Tunnels { sessions, networks }: Tunnels, budget: u32) -> Self {
+        let default = ClusterSettings::default().bfd_budget;
+        let weight = networks.saturating_mul(default).div_ceil(budget.max(default));
+        if weight <= FEW_NETWORKS {
+            return Self::of(sessions, budget, Shortest::default());
+        }
+        let step = |ms: u32| first_step(|step| step >= (ms * weight).min(IDLE_MS));
+        let other_ms = step(PER_NETWORK.other_ms);
+        if datapath == Datapath::System {
+            return Self::of(sessions, budget, Shortest { sentinel_ms: 0, other_ms });
+        }
+        // The product of packets and networks stays constant, as does the cost.
+        let budget = budget.min(budget.max(default) * FEW_NETWORKS / networks);
+        Self::of(sessions, budget, Shortest { sentinel_ms: step(PER_NETWORK.sentinel_ms), other_ms })
+    }
+
+    /// The shortest intervals that keep the host within its budget of packets per second.
+    fn of(sessions: Sessions, budget: u32, shortest: Shortest) -> Self {
+        // Sentinels leave a third of the budget to the other tunnels.
+        let spared = first_step(|ms| rate(sessions.sentinels, ms) <= u64::from(budget) * 2 / 3);
+        let load = |normal_ms: u32, fast_ms, mesh_ms: u32| Self {
+            sessions,
+            budget,
+            sentinel_ms: normal_ms.min(spared).max(shortest.sentinel_ms),
+            normal_ms: normal_ms.max(shortest.other_ms),
+            fast_ms,
+            mesh_ms: if sessions.mesh == 0 { STEPS_MS[0] } else { mesh_ms.max(shortest.other_ms) },
+        };
+        let mesh_steps = STEPS_MS.into_iter().filter(|mesh| *mesh < SLOW_MESH_MS);
+        let slow_mesh = mesh_steps.map(|mesh| load(STEPS_MS[0], FAST_STEPS_MS[0], mesh));
+        let slow_fast = FAST_STEPS_MS.into_iter().map(|fast| load(STEPS_MS[0], fast, SLOW_MESH_MS));
+        let slow_all = STEPS_MS.into_iter().map(|all| load(all, all, all.max(SLOW_MESH_MS)));
+        let fits = |load: &Self| load.packets_per_second() <= u64::from(budget);
+        let slowest = load(SLOWEST_MS, SLOWEST_MS, SLOWEST_MS);
+        slow_mesh.chain(slow_fast).chain(slow_all).find(fits).unwrap_or(slowest)
+    }
+
+    fn at_least(self, min_ms: u32) -> Self {
+        let [sentinel_ms, normal_ms, fast_ms, mesh_ms] =
+            CLASSES.map(|class| self.interval(class).max(min_ms));
+        Self { sentinel_ms, normal_ms, fast_ms, mesh_ms, ..self }
+    }
+
+    /// The shortest interval of any tunnel, in milliseconds.
+    pub fn shortest_ms(self) -> Option<u32> {
+        CLASSES.into_iter().filter(|class| self.sessions(*class) > 0).map(|class| self.interval(class)).min()
+    }
+
+    /// The number of tunnels of this class.
+    pub fn sessions(self, class: BfdClass) -> u32 {
+        match class {
+            BfdClass::Sentinel => self.sessions.sentinels,
+            BfdClass::Normal => self.sessions.normal,
+            BfdClass::Fast => self.sessions.fast,
+            BfdClass::Mesh => self.sessions.mesh,
+        }
+    }
+
+    /// The interval of this class in milliseconds.
+    pub fn interval(self, class: BfdClass) -> u32 {
+        match class {
+            BfdClass::Sentinel => self.sentinel_ms,
+            BfdClass::Normal => self.normal_ms,
+            BfdClass::Fast => self.fast_ms,
+            BfdClass::Mesh => self.mesh_ms,
+        }
+    }
+
+    /// The most packets per second that the host sends. It sends fewer to peers with longer intervals.
+    pub fn packets_per_second(self) -> u64 {
+        CLASSES.into_iter().map(|class| rate(self.sessions(class), self.interval(class))).sum()
+    }
+
+    fn has_same_steps(self, other: Self) -> bool {
+        self == Self { sessions: self.sessions, budget: self.budget, ..other }
+    }
+}
+
+fn first_step(suffices: impl Fn(u32) -> bool) -> u32 {
+    STEPS_MS.into_iter().find(|ms| suffices(*ms)).unwrap_or(SLOWEST_MS)
+}
+
+fn rate(sessions: u32, interval_ms: u32) -> u64 {
+    (u64::from(sessions) * 1000).div_ceil(interval_ms.into())
+}
+
+impl Budget {
+    pub fn of(members: &Participants<'_>) -> Self {
+        let budget = members.state().settings().bfd_budget;
+        let loads = |counted: &BTreeMap<HostId, Tunnels>| -> BTreeMap<HostId, BfdLoad> {
+            let load = |id, tunnels| {
+                let host = members.get(id)?;
+                Some((id, BfdLoad::on(host.datapath, tunnels, budget).at_least(host.min_bfd_ms)))
+            };
+            counted.iter().filter_map(|(host, tunnels)| load(*host, *tunnels)).collect()
+        };
+        let multipliers = BTreeMap::from_iter(members.state().lossy_links());
+        let pools =
+            members.all().take_while(|_| !multipliers.is_empty()).map(|it| (it.id, it.pool)).collect();
+        let mut counted = census::count(members);
+        let hosts = loads(&counted);
+        if hosts.values().all(|load| load.sessions.normal == 0 || load.normal_ms == STEPS_MS[0]) {
+            return Self { hosts, sentinels: Sentinels::new(), multipliers, pools };
+        }
+        let sentinels = sentinels::choose(members);
+        for (host, ..) in &sentinels {
+            if let Some(Tunnels { sessions, .. }) = counted.get_mut(host) {
+                sessions.sentinels += 1;
+                sessions.normal = sessions.normal.saturating_sub(1);
+            }
+        }
+        Self { hosts: loads(&counted), sentinels, multipliers, pools }
+    }
+
+    /// A host without tunnels has the shortest intervals.
+    pub fn host(&self, host: HostId) -> BfdLoad {
+        let unloaded = || BfdLoad::of(Sessions::default(), u32::MAX, Shortest::default());
+        self.hosts.get(&host).copied().unwrap_or_else(unloaded)
+    }
+
+    pub fn is_sentinel(&self, network: NetworkId, [host, peer]: [HostId; 2]) -> bool {
+        self.sentinels.contains(&(host, peer, network))
+    }
+
+    /// The [multiplier](asterism_model::Bfd::multiplier) of the tunnels between two hosts.
+    pub fn multiplier(&self, [host, peer]: [HostId; 2]) -> Option<u32> {
+        self.multipliers.get(&PoolLink::between(*self.pools.get(&host)?, *self.pools.get(&peer)?)?).copied()
+    }
+
+    /// The class of a star's tunnel.
+    pub fn class(&self, network: &PrivateNetwork, ends: [HostId; 2]) -> BfdClass {
+        if self.is_sentinel(network.id, ends) { BfdClass::Sentinel } else { network.detection.into() }
+    }
+
+    /// The longest time until both ends notice that a tunnel is down: both use the longer interval.
+    pub fn noticed_within(&self, ends: [HostId; 2], class: BfdClass) -> Duration {
+        let [one, other] = ends.map(|host| self.host(host).interval(class));
+        Duration::from_millis(one.max(other).into()) * self.multiplier(ends).unwrap_or(LOST_IN_A_ROW)
+    }
+
+    /// The same for a star's tunnel, for which a sentinel may stand.
+    pub fn noticed(&self, network: &PrivateNetwork, ends: [HostId; 2]) -> Noticed {
+        let class = self.class(network, ends);
+        let without_leader = self.noticed_within(ends, class);
+        let with_leader = match class {
+            BfdClass::Normal => {
+                without_leader.min(self.noticed_within(ends, BfdClass::Sentinel) + timing::SENTINEL_RELAY)
+            }
+            BfdClass::Sentinel | BfdClass::Fast | BfdClass::Mesh => without_leader,
+        };
+        Noticed { without_leader, with_leader }
+    }
+
+    /// The hosts whose intervals changed, or whose pool has a link with a new multiplier.
+    pub fn changed<'a>(&'a self, before: &'a Self) -> impl Iterator<Item = HostId> + 'a {
+        let links = self.multipliers.iter().filter(|(link, new)| before.multipliers.get(link) != Some(new));
+        let pools = Vec::from_iter(links.flat_map(|(link, _)| link.pools()));
+        let differs = move |host: &HostId| {
+            !self.host(*host).has_same_steps(before.host(*host))
+                || self.pools.get(host).is_some_and(|pool| pools.contains(pool))
+        };
+        self.hosts.keys().copied().filter(differs)
+    }
+
+    /// The hosts and networks in which a tunnel got another interval, as a new or a former sentinel.
+    pub fn changed_sentinels<'a>(&'a self, before: &'a Self) -> impl Iterator<Item = (HostId, NetworkId)> {
+        let changed = self.sentinels.symmetric_difference(&before.sentinels);
+        let matters = |load: BfdLoad| load.sentinel_ms != load.normal_ms;
+        changed.map(|(host, _, network)| (*host, *network)).filter(move |(host, _)| matters(self.host(*host)))
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,147 @@
+//! Tunnels are counted right, and intervals keep the budget.
+
+use std::collections::BTreeSet;
+
+use asterism_model::PortRole;
+use asterism_testkit::model::generate::reachable_state;
+use proptest::prelude::*;
+
+use super::*;
+use crate::{layout::links::Fabric, rows::target::Targets, testing::state};
+
+fn load([sentinels, normal, fast, mesh]: [u32; 4], budget: u32) -> BfdLoad {
+    BfdLoad::of(Sessions { sentinels, normal, fast, mesh }, budget, Shortest::default())
+}
+
+proptest! {
+    #[test]
+    fn counts_by_pool_and_head_are_those_of_the_targets(state in reachable_state()) {
+        let targets = Targets::of(&state);
+        let budget = Budget::of(targets.members());
+        for host in state.hosts().keys() {
+            let mut counted = Sessions::default();
+            for bridge in targets.host(*host).bridges.values() {
+                for port in bridge.ports.values() {
+                    let count = match state.network_or_trunk(bridge.network).unwrap().detection {
+                        _ if matches!(port.role, PortRole::Direct | PortRole::Probe) => &mut counted.mesh,
+                        Detection::Normal => &mut counted.normal,
+                        Detection::Fast => &mut counted.fast,
+                    };
+                    *count += u32::try_from(port.tunnels.len()).unwrap();
+                }
+            }
+            let found = budget.host(*host).sessions;
+            let found = Sessions { sentinels: 0, normal: found.normal + found.sentinels, ..found };
+            prop_assert_eq!(found, counted, "{}", host);
+        }
+    }
+
+    #[test]
+    fn the_oldest_tunnel_of_each_route_is_its_sentinel(state in reachable_state()) {
+        let members = Participants::of(&state);
+        let (mut routes, mut expected) = (BTreeSet::new(), Sentinels::new());
+        let owners = state.trunks().values().chain(state.networks().values());
+        for network in owners.filter(|it| it.detection == Detection::Normal) {
+            let links = Fabric::of(&members, network).map(|fabric| fabric.links()).unwrap_or_default();
+            for (host, peer) in links.iter().flat_map(|(host, all)| all.iter().map(|peer| (*host, *peer))) {
+                if routes.insert(sentinels::route(network, &state.hosts()[&host], &state.hosts()[&peer])) {
+                    expected.extend([(host, peer, network.id), (peer, host, network.id)]);
+                }
+            }
+        }
+        prop_assert_eq!(sentinels::choose(&members), expected);
+    }
+
+    #[test]
+    fn a_host_keeps_its_budget_until_the_last_step(
+        [sentinels, normal, fast, mesh] in [0..500_u32, 0..3000, 0..3000, 0..3000],
+        budget in 100..10_000_u32,
+    ) {
+        let (its, more) = (load([sentinels, normal, fast, mesh], budget), load([sentinels, normal + 1, fast, mesh], budget));
+        prop_assert!(its.packets_per_second() <= u64::from(budget) || its.normal_ms == SLOWEST_MS);
+        prop_assert!(its.fast_ms.max(its.sentinel_ms) <= its.normal_ms);
+        prop_assert!(more.normal_ms >= its.normal_ms && more.fast_ms >= its.fast_ms, "more tunnels are never faster");
+    }
+}
+
+#[test]
+fn fast_tunnels_are_slowed_down_first_and_then_all_together() {
+    let steps = |normal, fast| {
+        let load = load([0, normal, fast, 0], 4000);
+        (load.normal_ms, load.fast_ms, load.packets_per_second())
+    };
+    assert_eq!(steps(1, 0), (100, 15, 10));
+    assert_eq!(steps(400, 0), (100, 15, 4000));
+    assert_eq!(steps(401, 0), (150, 150, 2674));
+    assert_eq!(steps(0, 60), (100, 15, 4000));
+    assert_eq!(steps(0, 61), (100, 20, 3050));
+    assert_eq!(steps(300, 50), (100, 50, 4000));
+    assert_eq!(steps(399, 10), (150, 150, 2727));
+}
+
+#[test]
+fn a_center_is_slower_than_its_leaves_where_it_has_more_tunnels() {
+    let state = state(
+        "settings bfd=100
+        pool p1
+        host p1/a 10.0.1.1
+        host p1/b 10.0.1.2
+        host p1/c 10.0.1.3
+        host p1/d 10.0.1.4
+        network n p1 resilience=dual detection=fast
+        adopt n1:vni=1:p1=h1+h2:center=p1",
+    );
+    let budget = Budget::of(&Participants::of(&state));
+    let interval = |host: u32| budget.host(HostId(host)).interval(BfdClass::Fast);
+    assert_eq!([interval(1), interval(2), interval(3)], [30, 30, 20]);
+}
+
+#[test]
+fn meshes_are_slowed_down_before_stars() {
+    let steps = |mesh| {
+        let load = load([0, 100, 15, mesh], 4000);
+        (load.normal_ms, load.fast_ms, load.mesh_ms)
+    };
+    assert_eq!(steps(200), (100, 15, 100));
+    assert_eq!(steps(201), (100, 15, 150));
+    assert_eq!(steps(2000), (100, 15, 1000));
+    assert_eq!(steps(2001), (100, 20, 1000));
+    assert_eq!(steps(4000), (2000, 2000, 2000));
+}
+
+#[test]
+fn sentinels_are_slowed_down_last() {
+    let steps = |sentinels, normal| {
+        let load = load([sentinels, normal, 0, 0], 4000);
+        (load.sentinel_ms, load.normal_ms)
+    };
+    assert_eq!(steps(63, 337), (100, 100));
+    assert_eq!(steps(63, 10_000), (100, 3000));
+    assert_eq!(steps(63, 100_000), (100, 10_000));
+    assert_eq!(steps(401, 0), (150, 150));
+    assert_eq!(steps(401, 4000), (200, 3000));
+}
+
+#[test]
+fn a_switch_with_many_networks_has_one_fast_tunnel_to_each_peer() {
+    let steps = |datapath: &str, budget: u32, networks: u32| {
+        let hosts = (1..=4).map(|host| format!("host p1/h{host} 10.0.1.{host} datapath={datapath}\n"));
+        let networks = (1..=networks)
+            .map(|id| format!("network n{id} p1 resilience=dual\nadopt n{id}:vni={id}:p1=h1+h2:center=p1\n"));
+        let state =
+            state(&format!("settings bfd={budget}\npool p1\n{}", hosts.chain(networks).collect::<String>()));
+        let load = Budget::of(&Participants::of(&state)).host(HostId(1));
+        (load.sessions.sentinels, load.sentinel_ms, load.normal_ms)
+    };
+    assert_eq!(steps("netdev", 4000, 4), (0, 100, 100));
+    assert_eq!(steps("netdev", 4000, 5), (3, 100, 1000));
+    assert_eq!(steps("netdev", 4000, 20), (3, 100, 3000));
+    assert_eq!(steps("netdev", 4000, 100), (3, 500, 3000));
+    assert_eq!(steps("netdev", 4000, 200), (3, 1000, 10_000));
+    assert_eq!(steps("netdev", 20_000, 20), (0, 100, 100));
+    assert_eq!(steps("system", 4000, 4), (0, 100, 100));
+    assert_eq!(steps("system", 4000, 5), (3, 100, 1000));
+    assert_eq!(steps("system", 4000, 100), (3, 100, 3000));
+    assert_eq!(steps("system", 100_000, 100), (0, 100, 100));
+    assert_eq!(steps("system", 100, 100), (3, 100, 5000));
+}

@@ -1,0 +1,160 @@
+//! The parts of a comparison that concern only [firewalls](asterism_model::firewall_rows).
+//!
+//! Picture and target are split into the two bridges, which are then compared like any others.
+
+use std::{borrow::Cow, collections::BTreeMap};
+
+use asterism_model::{
+    BridgeOwner, Datapath, HostTarget, NetworkId, ObservedBridge, ObservedHost, OvsVersion, RowUuid,
+    TargetBridge,
+    firewall_rows::{ControllerChange, ControllerStep, datapath_id, tunnel_bridge_name},
+};
+
+use super::{Conflict, Differ};
+use crate::{base::scope::Scope, evidence::picture::same_datapath};
+
+/// The picture with each bridge of these networks by itself.
+pub(super) fn split<'a>(scope: &Scope, observed: &'a ObservedHost) -> Cow<'a, ObservedHost> {
+    let mut split = Cow::Borrowed(observed);
+    if observed.firewalls.iter().any(|(network, it)| it.tunnel_bridge.is_some() && scope.contains(*network)) {
+        split.to_mut().split_bridges(|network| scope.contains(network));
+    }
+    split
+}
+
+impl Differ<'_> {
+    /// Removes from the target what the host can't have now.
+    pub(super) fn leave_out_firewalls(&mut self, target: &mut HostTarget) {
+        let version = self.observed.ovs_version.as_deref().and_then(|it| it.parse::<OvsVersion>().ok());
+        for bridge in target.bridges.values_mut().filter(|bridge| bridge.firewall.is_some()) {
+            if version.is_some_and(|version| version < OvsVersion::OLDEST) {
+                let (network, name) = (bridge.network, bridge.name.clone());
+                self.result.conflicts.insert(Conflict::NoFirewall { network, name });
+                bridge.firewall = None;
+            } else if bridge.owner != BridgeOwner::Ours && self.shown(bridge.network, &bridge.name).is_none()
+            {
+                bridge.firewall = None;
+            }
+        }
+    }
+
+    /// Removes the ports that the switch may still have in the other bridge. If it moved them in one step, it
+    /// could refuse a tunnel as a duplicate, or crash on a gateway's patch.
+    pub(super) fn leave_out_moving_ports(&self, target: &mut Cow<'_, HostTarget>) {
+        let observed = self.observed;
+        let wired =
+            || observed.bridges.values().filter(|it| !it.ports.is_empty() || !it.plugin_ports.is_empty());
+        let misplaced = wired().filter_map(|bridge| {
+            let wanted = target.bridges.get(&bridge.network?)?;
+            (bridge.is_tunnel_bridge() != wanted.firewall.is_some()).then_some(wanted.network)
+        });
+        let unapplied = observed.firewalls.keys().copied().filter(|network| {
+            observed.lags
+                && target.bridges.get(network).is_some_and(|it| !it.ports.is_empty())
+                && wired().all(|bridge| bridge.network != Some(*network))
+        });
+        let moving = Vec::from_iter(misplaced.chain(unapplied));
+        for network in moving {
+            if let Some(wanted) = target.to_mut().bridges.get_mut(&network) {
+                wanted.ports.clear();
+                wanted.vlans.clear();
+            }
+        }
+    }
+
+    /// Moves the ports of networks with a firewall out of the target. Returns their tunnel bridges.
+    pub(super) fn split_target(&self, target: &mut HostTarget) -> BTreeMap<NetworkId, TargetBridge> {
+        let own = target.bridges.values_mut().filter(|it| it.firewall.is_some() && it.trunk.is_none());
+        let split = own.map(|vms| {
+            let (network, ports) = (vms.network, std::mem::take(&mut vms.ports));
+            // Patch ports work only within one datapath, and a pool chooses that of its bridge.
+            let datapath = match self.shown(network, &vms.name).filter(|it| it.owner != BridgeOwner::Ours) {
+                Some(it) if same_datapath(&it.datapath_type, Datapath::Netdev) => Datapath::Netdev,
+                Some(_) => Datapath::System,
+                None => vms.datapath,
+            };
+            let (name, owner) = (tunnel_bridge_name(network), BridgeOwner::Ours);
+            let tunnels =
+                TargetBridge { name, owner, datapath, ports, adoption: None, firewall: None, ..vms.clone() };
+            vms.trunk = Some(network);
+            vms.adoption.iter_mut().for_each(|adoption| adoption.tunnels.clear());
+            (network, tunnels)
+        });
+        split.collect()
+    }
+
+    pub(super) fn compare_tunnel_bridge(
+        &mut self,
+        uuid: RowUuid,
+        network: NetworkId,
+        bridge: &ObservedBridge,
+        wanted: Option<&TargetBridge>,
+    ) {
+        if let Some(wanted) = wanted {
+            self.compare_bridge(uuid, bridge, wanted);
+            return self.compare_ports(uuid, bridge, wanted);
+        }
+        // The reconciler knows these ports as those of a bridge that stays, so the diff names each.
+        if bridge.foreign_ports == 0 {
+            self.clear_bridge(uuid, network, bridge);
+        }
+        self.drop_bridge(uuid, network, bridge);
+    }
+
+    /// Runs after the bridges were compared.
+    pub(super) fn compare_controllers(&mut self, scope: &Scope, target: &HostTarget) {
+        let observed = self.observed;
+        for (&network, bridge) in &target.bridges {
+            let Some(wanted) = bridge.firewall else { continue };
+            let (datapath_id, is_secure) = (datapath_id(target.host, network), wanted.is_secure);
+            let shown = observed.firewalls.get(&network);
+            // A leader that does not listen yet leaves a correct row as it is.
+            let kept = shown.and_then(|it| it.controller.as_ref()).filter(|it| !it.is_empty());
+            let controller = observed.callback.as_ref().or(kept).cloned();
+            let is_right = shown.is_some_and(|it| {
+                (&it.controller, it.datapath_id, it.is_secure) == (&controller, Some(datapath_id), is_secure)
+            });
+            if !is_right && self.will_have(network, &bridge.name) {
+                self.push_step(
+                    network,
+                    &bridge.name,
+                    ControllerStep::Attach { controller, datapath_id, is_secure },
+                );
+            }
+        }
+        for (&network, shown) in observed.firewalls.iter().filter(|(network, _)| scope.contains(**network)) {
+            let Some(bridge) = observed.bridges.get(&shown.bridge) else { continue };
+            if target.bridges.get(&network).is_some_and(|it| it.firewall.is_some())
+                || self.result.diff.remove_bridges.iter().any(|removal| removal.bridge == shown.bridge)
+            {
+                continue;
+            }
+            // A released bridge would keep its flows.
+            self.result.diff.release_bridges.retain(|release| release.network != network);
+            if shown.controller.is_some() || shown.datapath_id.is_some() || !shown.is_secure {
+                self.push_step(network, &bridge.name, ControllerStep::Detach);
+            } else if !observed.lags {
+                self.push_step(network, &bridge.name, ControllerStep::Release);
+            }
+        }
+    }
+
+    /// Whether a wanted bridge exists after the transaction.
+    pub(super) fn will_have(&self, network: NetworkId, name: &str) -> bool {
+        self.shown(network, name).is_some() || self.result.diff.add_bridges.iter().any(|it| it.name == name)
+    }
+
+    fn shown(&self, network: NetworkId, name: &str) -> Option<&ObservedBridge> {
+        let mut bridges = self.observed.bridges.values().map(|bridge| &**bridge);
+        bridges.find(|bridge| bridge.network == Some(network) && bridge.name == name)
+    }
+
+    fn push_step(&mut self, network: NetworkId, name: &str, step: ControllerStep) {
+        self.result.scope.add(network);
+        self.result.diff.change_controllers.push(ControllerChange {
+            network,
+            bridge_name: name.into(),
+            step,
+        });
+    }
+}

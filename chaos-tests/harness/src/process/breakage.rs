@@ -2,7 +2,12 @@
 
 use std::{fmt, time::Duration};
 
-use asterism_lab::{frames::{BROADCAST, FrameSocket, frame}, Host, LabError, Result, probe::FORBIDDEN_PORT, wait};
+use asterism_lab::{
+    Host, LabError, Result,
+    frames::{BROADCAST, FrameSocket, frame},
+    probe::FORBIDDEN_PORT,
+    wait,
+};
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
@@ -93,11 +98,17 @@ impl Breakage {
                 ["phantom1", "phantom2"].into_iter().try_for_each(|name| {
                     let ids =
                         format!("external_ids:vm-id={name} external_ids:attached-mac=\"02:00:00:00:00:01\"");
-                    host.vsctl()
-                        .run(&format!("add-port {bridge} {name} -- set Interface {name} type=internal {ids}"))?;
+                    host.vsctl().run(&format!(
+                        "add-port {bridge} {name} -- set Interface {name} type=internal {ids}"
+                    ))?;
                     // A port that has never sent only waits, and raises no alarm.
                     host.netns().ip("starting a port", format!("link set {name} up\n"))?;
-                    FrameSocket::open(host.netns(), name)?.send(&frame(BROADCAST, [2, 0, 0, 0, 0, 1], &[], b""));
+                    FrameSocket::open(host.netns(), name)?.send(&frame(
+                        BROADCAST,
+                        [2, 0, 0, 0, 0, 1],
+                        &[],
+                        b"",
+                    ));
                     Ok(())
                 })
             }

@@ -47,8 +47,8 @@ use self::{
     write::Writer,
 };
 use crate::{
-    Config,
     base::{consensus::Consensus, peers::PeerClients},
+    config::Config,
     keys::credentials::CredentialState,
     leader::LeaderWatch,
     monitoring::{metrics::Metrics, reach::Checker, status::Statuses, webhooks::Courier},

@@ -12,7 +12,7 @@ use asterism_file::{Existing, Readers};
 use asterism_model::{ClusterId, HostPort, NodeId};
 use asterism_pki::{InitialPki, Subject, files};
 
-use crate::{Config, base::clock::Clock};
+use crate::{base::clock::Clock, config::Config};
 
 const NODE: NodeId = NodeId(1);
 const ADMIN: &str = "admin";

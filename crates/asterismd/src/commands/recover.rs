@@ -16,7 +16,7 @@ use asterism_model::{Event, NetworkState, NodeId};
 use asterism_raft::{Contents, Survivor};
 use nix::unistd::geteuid;
 
-use crate::{Config, base::clock::Clock, monitoring::agreement};
+use crate::{base::clock::Clock, config::Config, monitoring::agreement};
 
 /// How many changes are listed for each copy.
 const LISTED: usize = 5;

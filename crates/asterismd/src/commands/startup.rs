@@ -12,8 +12,8 @@ use nix::sys::stat::{Mode, umask};
 use tracing::warn;
 
 use crate::{
-    Config,
     base::logging,
+    config::Config,
     keys::credentials::Credentials,
     monitoring::agreement,
     replica::{

@@ -6,9 +6,9 @@
 //! refuse what was still in progress as soon as the next leader has claimed them.
 
 pub mod firewall;
+mod firewall_records;
 mod history;
 mod lanes;
-mod members;
 mod no_answer;
 mod openflow;
 mod paths;
@@ -169,7 +169,7 @@ async fn lead(context: &mut Context) {
     let Context { replica, clock, view, report_thread, .. } = &*context;
     tasks.spawn_on(pulse, &context.session_threads);
     tasks.spawn_on(history::Historian::new(context, epoch).run(), report_thread);
-    tasks.spawn_on(members::record(replica.clone(), clock.clone(), view.subscribe()), report_thread);
+    tasks.spawn_on(firewall_records::record(replica.clone(), clock.clone(), view.subscribe()), report_thread);
     tasks.spawn_on(seen::record(replica.clone(), clock.clone(), view.subscribe()), report_thread);
     let thread = context.openflow_thread.clone();
     let mut leading = Leading {

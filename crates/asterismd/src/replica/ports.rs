@@ -7,7 +7,7 @@ use std::{fs, io, net::SocketAddr, path::Path};
 
 use tokio::net::{TcpListener, TcpSocket};
 
-use crate::Config;
+use crate::config::Config;
 
 /// Connections that wait to be accepted.
 const BACKLOG: u32 = 1024;

@@ -8,7 +8,7 @@ use asterism_model::Timestamp;
 use nix::sys::statvfs::statvfs;
 use tokio::sync::watch;
 
-use crate::{Config, keys::credentials::CredentialState, replica::backups::BackupState};
+use crate::{config::Config, keys::credentials::CredentialState, replica::backups::BackupState};
 
 /// Clock ticks a second in `/proc/PID/stat` (proc_pid_stat(5)); Linux shows user space 100 on every machine
 /// that we run on.

@@ -13,14 +13,13 @@ use tonic::transport::Server;
 use tracing::error;
 
 use crate::{
-    Config,
     access::{
         Denied, Gate, Revoked, SeenCallers, WriteRate, known,
         listener::{self, Admission},
     },
     admin::{AdminService, Handles},
     base::{clock::Clock, consensus::Consensus, counters::Counters, peers::PeerClients},
-    config::Limits,
+    config::{Config, Limits},
     keys::credentials::CredentialState,
     leader::LeaderWatch,
     monitoring::{

@@ -4,7 +4,6 @@ mod bfd;
 mod effect;
 mod explain;
 mod firewall;
-mod floods;
 mod plan;
 mod verify;
 mod vms;

@@ -11,10 +11,10 @@ use asterism_planner::{
 };
 use asterism_raft::View;
 
-use super::{Reader, floods, require_leading};
+use super::{Reader, require_leading};
 use crate::{
     leader::{LeadingView, firewall},
-    monitoring::live,
+    monitoring::{floods, live},
 };
 
 /// Hosts and pools supply names of any length.

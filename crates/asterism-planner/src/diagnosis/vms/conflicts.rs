@@ -4,9 +4,9 @@ use asterism_model::{
     Listing, NetworkId, NetworkState, ObservedPool, ObservedVm, Pool, PoolId, Refusal, VmKind,
 };
 
-use super::{PoolPictures, in_pool};
+use super::{PoolPictures, pool_networks};
 
-/// Each conflict with its remedy.
+/// One sentence, with a remedy, for each thing in a pool that can't work beside a network's firewall.
 pub fn firewall_conflicts(
     state: &NetworkState,
     network: NetworkId,
@@ -14,7 +14,7 @@ pub fn firewall_conflicts(
     picture: &ObservedPool,
 ) -> Vec<String> {
     let (pool, mut conflicts) = (state.pool_label(pool), Vec::new());
-    for (reference, found) in in_pool(state, network, picture) {
+    for (reference, found) in pool_networks(state, network, picture) {
         let vms = |has: fn(&ObservedVm) -> bool| {
             let vms = found.vms.iter().filter(|(_, vm)| vm.kind == VmKind::Vm && has(vm));
             let names = vms.map(|(reference, vm)| if vm.label.is_empty() { &reference.0 } else { &vm.label });
@@ -82,12 +82,13 @@ pub fn admit_firewalls(
     Ok(warnings)
 }
 
-/// The end of a firewall does not bring back the flows of the locks that it has removed.
+/// Warns of locked interfaces in networks whose firewall ends. XAPI's flows for these locks, which the
+/// firewall has removed, do not come back by themselves.
 fn lifted_locks(state: &NetworkState, next: &NetworkState, pictures: &PoolPictures<'_>) -> Vec<String> {
     let had_firewall = |id| state.networks().get(id).is_some_and(|it| it.active_firewall().is_some());
     let ended = next.networks().values().filter(|it| it.active_firewall().is_none() && had_firewall(&it.id));
     let warnings = ended.filter_map(|network| {
-        let found = pictures.values().flat_map(|picture| in_pool(state, network.id, picture));
+        let found = pictures.values().flat_map(|picture| pool_networks(state, network.id, picture));
         let locked = found.flat_map(|(_, it)| it.vms.values()).filter(|vm| vm.is_locked && vm.is_plugged);
         let names = Listing::from_iter(locked.map(|vm| &vm.label));
         (!names.is_empty()).then(|| {

@@ -11,11 +11,13 @@ pub struct VmEvent {
     pub network: NetworkId,
     pub host: HostId,
     pub port: String,
-    /// The VM's id and the MAC address; empty if the host does not report them.
+    /// The VM's id; empty if the host does not report it.
     pub vm: String,
+    /// The interface's MAC address; empty if the host does not report it.
     pub mac: String,
 }
 
+/// What has happened to the interface at the host and port of a [`VmEvent`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum VmChange {
     Appeared,

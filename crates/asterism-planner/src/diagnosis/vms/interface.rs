@@ -2,6 +2,20 @@
 //!
 //! In a migration, the new port may appear before or after the old one is removed. A waiting port is
 //! therefore not reported, a missing one only after a delay, and both as one move.
+//!
+//! For example, the VM `web` migrates from host `a` to host `b`:
+//!
+//! 1. `web` runs on `a`. Its one port is `Reported`.
+//! 2. The hypervisor adds a port with the same MAC address on `b`, and copies the memory. That port is `New`.
+//!    The leader reads both frame counters, and finds 100 on `a` and 0 on `b`. So the port on `b` is idle,
+//!    and waits for its VM ([`Waiting::ForItsVm`]). This causes no event, however long the copy takes.
+//! 3. `web` resumes on `b`, and sends. Both ports have sent, so the interface is *contested*. The port on `a`
+//!    waits for its removal ([`Waiting::Unused`]).
+//! 4. The hypervisor removes the port on `a`, which becomes `Missing`. The port on `b` succeeds it, and
+//!    becomes `Reported`. The only event of the migration is [`VmChange::Moved`].
+//!
+//! If the migration is aborted in step 2, the `New` port is dropped without an event. If both ports keep
+//! sending in step 3, or that step lasts for [`timing::MIGRATION_OVERLAP`], the address is a duplicate.
 
 use std::collections::BTreeSet;
 
@@ -9,127 +23,138 @@ use asterism_model::HostId;
 
 use super::{
     VmChange,
-    place::{Place, Presence},
+    place::{PortPresence, TrackedPort},
 };
 use crate::base::{tick::Tick, timing};
 use crate::reconciler::Waiting;
 
+/// One network interface of a VM, with all ports that have its MAC address or its ids.
 #[derive(Debug, Default)]
-pub(super) struct Interface {
-    pub places: Vec<Place>,
-    /// Since when several ports are not idle.
+pub(super) struct TrackedInterface {
+    pub ports: Vec<TrackedPort>,
+    /// Since when several ports may send; `None` while at most one may.
     contested_since: Option<Tick>,
+    /// Whether a duplicate MAC address has been reported, and is not resolved.
     pub is_duplicate: bool,
 }
 
-impl Interface {
-    pub fn remove(&mut self, host: HostId, port: &str, now: Tick) {
-        let is_it = |place: &Place| place.host == host && place.port == port;
+impl TrackedInterface {
+    /// Records that a port is gone, or that its host no longer answers.
+    pub fn remove(&mut self, host: HostId, name: &str, now: Tick) {
+        let is_removed_port = |port: &TrackedPort| port.host == host && port.name == name;
         // An aborted migration is no event.
-        self.places.retain(|place| !(is_it(place) && place.is_new()));
-        for place in self.places.iter_mut().filter(|place| is_it(place)) {
-            (place.presence, place.since) = (Presence::Missing, now);
+        self.ports.retain(|port| !(is_removed_port(port) && port.is_new()));
+        for port in self.ports.iter_mut().filter(|port| is_removed_port(port)) {
+            (port.presence, port.since) = (PortPresence::Missing, now);
         }
     }
 
-    /// Reports what is due, and returns when more will be. VMs of `silent` hosts may still run.
+    /// Reports the events that are due, and returns when the next will be. `silent` are the hosts that don't
+    /// answer; their VMs may still run.
     pub fn report(
         &mut self,
         has_mac: bool,
         silent: &BTreeSet<HostId>,
         now: Tick,
-        report: &mut impl FnMut(VmChange, &Place),
+        report: &mut impl FnMut(VmChange, &TrackedPort),
     ) -> Option<Tick> {
         self.report_moves(silent, report);
-        self.find_arriving();
+        self.mark_arriving_port();
         let arrival = self.report_arrivals(has_mac, now, report);
         arrival.into_iter().chain(self.report_departures(silent, now, report)).min()
     }
 
     /// The ports that may send.
-    pub fn active(&self) -> impl Iterator<Item = &Place> {
-        self.present().filter(|place| !place.is_idle())
+    pub fn active(&self) -> impl Iterator<Item = &TrackedPort> {
+        self.present().filter(|port| !port.is_idle())
     }
 
-    /// The ports that only their counters tell apart.
-    pub fn in_question(&self) -> impl Iterator<Item = &Place> {
-        let has_rivals = self.places.iter().filter(|place| place.has_link).nth(1).is_some();
-        self.present().filter(move |place| has_rivals && place.has_link)
+    /// The ports that only their frame counters tell apart.
+    pub fn needing_counters(&self) -> impl Iterator<Item = &TrackedPort> {
+        let has_rivals = self.ports.iter().filter(|port| port.has_link).nth(1).is_some();
+        self.present().filter(move |port| has_rivals && port.has_link)
     }
 
-    pub fn waiting(&self) -> impl Iterator<Item = (&Place, Waiting)> {
-        self.present().filter_map(|place| Some((place, self.waits(place)?)))
+    /// The ports on which no VM runs, each with the reason.
+    pub fn waiting(&self) -> impl Iterator<Item = (&TrackedPort, Waiting)> {
+        self.present().filter_map(|port| Some((port, self.wait_reason(port)?)))
     }
 
-    fn waits(&self, place: &Place) -> Option<Waiting> {
-        if self.is_duplicate && !place.is_idle() {
+    /// Why no VM runs on a port; `None` if one may run there.
+    fn wait_reason(&self, port: &TrackedPort) -> Option<Waiting> {
+        if self.is_duplicate && !port.is_idle() {
             return None;
         }
-        let ahead = || self.present().filter(|other| place.waits_for(other));
-        if !place.has_sent() && ahead().any(|other| other.has_vm_of(place)) {
+        let ahead = || self.present().filter(|other| port.waits_for(other));
+        if !port.has_sent() && ahead().any(|other| other.has_same_vm(port)) {
             return Some(Waiting::ForItsVm);
         }
         let is_elsewhere =
-            || self.places.iter().any(|it| it.presence == Presence::Missing && it.vm == place.vm);
-        (ahead().next().is_some() || (place.is_new() && place.is_idle() && is_elsewhere()))
+            || self.ports.iter().any(|it| it.presence == PortPresence::Missing && it.vm == port.vm);
+        (ahead().next().is_some() || (port.is_new() && port.is_idle() && is_elsewhere()))
             .then_some(Waiting::Unused)
     }
 
-    fn present(&self) -> impl Iterator<Item = &Place> {
-        self.places.iter().filter(|place| place.presence != Presence::Missing)
+    fn present(&self) -> impl Iterator<Item = &TrackedPort> {
+        self.ports.iter().filter(|port| port.presence != PortPresence::Missing)
     }
 
-    /// Pairs each missing port with its successor. One on the same host, as after a reboot, is no move.
-    fn report_moves(&mut self, silent: &BTreeSet<HostId>, report: &mut impl FnMut(VmChange, &Place)) {
-        let missing: Vec<Place> = self.places.extract_if(.., |it| it.presence == Presence::Missing).collect();
+    /// Pairs each missing port with a new port of its VM. A successor on the same host, as after a reboot, is
+    /// no move.
+    fn report_moves(&mut self, silent: &BTreeSet<HostId>, report: &mut impl FnMut(VmChange, &TrackedPort)) {
+        let missing: Vec<TrackedPort> =
+            self.ports.extract_if(.., |it| it.presence == PortPresence::Missing).collect();
         for old in missing {
-            let may_follow = |it: &Place| !(it.is_idle() && silent.contains(&old.host));
+            let may_follow = |it: &TrackedPort| !(it.is_idle() && silent.contains(&old.host));
             let successors =
-                self.places.iter_mut().filter(|it| it.is_new() && it.vm == old.vm && may_follow(it));
+                self.ports.iter_mut().filter(|it| it.is_new() && it.vm == old.vm && may_follow(it));
             let Some(new) = successors.min_by_key(|new| new.host != old.host) else {
-                self.places.push(old);
+                self.ports.push(old);
                 continue;
             };
-            new.presence = Presence::Reported;
+            new.presence = PortPresence::Reported;
             if new.host != old.host {
                 report(VmChange::Moved { from: old.host }, new);
             }
         }
     }
 
-    /// A new leader finds both ports of a migration at once. It takes the idle one for the later.
-    fn find_arriving(&mut self) {
-        let is_arriving = |place: &Place| place.is_idle() && self.waits(place) == Some(Waiting::ForItsVm);
-        if self.places.iter().all(|place| place.presence == Presence::Reported)
+    /// Marks the idle port of a migration as new. A new leader finds both ports at once, and has not seen
+    /// which came later.
+    fn mark_arriving_port(&mut self) {
+        let is_arriving =
+            |port: &TrackedPort| port.is_idle() && self.wait_reason(port) == Some(Waiting::ForItsVm);
+        if self.ports.iter().all(|port| port.presence == PortPresence::Reported)
             && !self.is_duplicate
-            && let Some(at) = self.places.iter().position(is_arriving)
+            && let Some(at) = self.ports.iter().position(is_arriving)
         {
-            self.places[at].presence = Presence::New;
+            self.ports[at].presence = PortPresence::New;
         }
     }
 
-    /// Reports new ports and duplicates. While they may be a migration, returns the end of that time.
+    /// Reports new ports, and the start and end of a duplicate MAC address. While a migration may explain
+    /// several ports that may send, it reports nothing, and returns the end of that time.
     fn report_arrivals(
         &mut self,
         has_mac: bool,
         now: Tick,
-        report: &mut impl FnMut(VmChange, &Place),
+        report: &mut impl FnMut(VmChange, &TrackedPort),
     ) -> Option<Tick> {
         if let Some(end) = self.migration_end(now).filter(|end| now < *end && !self.is_duplicate) {
             return Some(end);
         }
         let was_duplicate = self.is_duplicate;
         self.is_duplicate = has_mac && self.contested_since.is_some();
-        for at in 0..self.places.len() {
-            let place = &self.places[at];
-            let is_migrating = self.present().filter(|other| other.vm == place.vm).nth(1).is_some();
-            let is_contested = self.contested_since.is_some() && !place.is_idle();
-            if place.is_new() && (is_contested || (!is_migrating && self.waits(place).is_none())) {
-                report(VmChange::Appeared, place);
-                self.places[at].presence = Presence::Reported;
+        for at in 0..self.ports.len() {
+            let port = &self.ports[at];
+            let is_migrating = self.present().filter(|other| other.vm == port.vm).nth(1).is_some();
+            let is_contested = self.contested_since.is_some() && !port.is_idle();
+            if port.is_new() && (is_contested || (!is_migrating && self.wait_reason(port).is_none())) {
+                report(VmChange::Appeared, port);
+                self.ports[at].presence = PortPresence::Reported;
             }
         }
-        match (self.active().next().or(self.places.first()), self.active().nth(1)) {
+        match (self.active().next().or(self.ports.first()), self.active().nth(1)) {
             (Some(first), Some(second)) if self.is_duplicate && !was_duplicate => {
                 report(VmChange::DuplicateMac { other: first.host }, second);
             }
@@ -144,11 +169,11 @@ impl Interface {
     fn migration_end(&mut self, now: Tick) -> Option<Tick> {
         let Some(second) = self.active().nth(1) else {
             self.contested_since = None;
-            self.places.iter_mut().for_each(|place| place.growths = 0);
+            self.ports.iter_mut().for_each(|port| port.counter_increases = 0);
             return None;
         };
-        let is_one_vm = self.active().all(|place| place.vm == second.vm);
-        let both_send = self.active().filter(|place| place.keeps_sending()).nth(1).is_some();
+        let is_one_vm = self.active().all(|port| port.vm == second.vm);
+        let both_send = self.active().filter(|port| port.keeps_sending()).nth(1).is_some();
         let since = *self.contested_since.get_or_insert(now);
         (!both_send)
             .then(|| since + if is_one_vm { timing::MIGRATION_OVERLAP } else { timing::MIGRATION_GAP })
@@ -159,15 +184,15 @@ impl Interface {
         &mut self,
         silent: &BTreeSet<HostId>,
         now: Tick,
-        report: &mut impl FnMut(VmChange, &Place),
+        report: &mut impl FnMut(VmChange, &TrackedPort),
     ) -> Option<Tick> {
-        let due = |place: &Place| {
-            (place.presence == Presence::Missing && !silent.contains(&place.host))
-                .then_some(place.since + timing::MIGRATION_GAP)
+        let due = |port: &TrackedPort| {
+            (port.presence == PortPresence::Missing && !silent.contains(&port.host))
+                .then_some(port.since + timing::MIGRATION_GAP)
         };
-        for place in self.places.extract_if(.., |place| due(place).is_some_and(|due| due <= now)) {
-            report(VmChange::Disappeared, &place);
+        for port in self.ports.extract_if(.., |port| due(port).is_some_and(|due| due <= now)) {
+            report(VmChange::Disappeared, &port);
         }
-        self.places.iter().filter_map(due).min()
+        self.ports.iter().filter_map(due).min()
     }
 }

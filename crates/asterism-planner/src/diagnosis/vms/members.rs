@@ -6,7 +6,7 @@
 //! | runs | it stays, with its current name and tags |
 //! | is on a host or in a pool that does not answer | it stays |
 //! | is halted, or missing while all hosts and pools answer | a running VM with its address replaces it |
-//! | is missing, and may have moved to where nothing answers | the same, after `MEMBER_ABSENCE` |
+//! | is missing, and may have moved to where nothing answers | it is replaced after `MEMBER_ABSENCE` |
 //! | is missing for that long, and all answer | it is forgotten |
 //!
 //! The first row that fits counts. A host is *lost* if it does not answer, and no tunnel leads to it.
@@ -21,7 +21,7 @@ use asterism_model::{
     firewall::{Firewall, MAX_LABEL, MAX_MEMBERS, MAX_TAGS, Mac, Member, MemberReport, Selector},
 };
 
-use super::{PoolPictures, VmPort, in_pool, ports};
+use super::{PoolPictures, VmPort, pool_networks, ports};
 use crate::{
     base::{
         tick::Tick,
@@ -31,19 +31,23 @@ use crate::{
     reconciler::LaneStatus,
 };
 
-/// About how much one report contains, in bytes. The rest follows in the next one.
-const REPORT_BYTES: usize = 128 << 10;
+/// About how much one report contains. A report is one command in the log, and a command may have 1 MiB. The
+/// rest follows in the next report.
+const MAX_REPORT_BYTES: usize = 128 << 10;
 
-/// Follows the members during one leadership.
+/// Follows the members of firewalls, which are the VMs that hold MAC addresses, during one leadership.
 #[derive(Debug, Default)]
 pub struct MemberTracker {
+    /// Since when the recorded holder of an address is nowhere to be seen.
     missing_since: BTreeMap<(NetworkId, Mac), Tick>,
+    /// Since when another VM has a port with an address whose holder can only be on a lost host.
     lost_since: BTreeMap<(NetworkId, Mac), Tick>,
+    /// Since when a new firewall waits for its first list of members.
     unready_since: BTreeMap<NetworkId, Tick>,
 }
 
 impl MemberTracker {
-    /// What the state lacks. `lanes` are ordered by host.
+    /// The changes of members that the state lacks; `None` if there are none. `lanes` are ordered by host.
     pub fn report(
         &mut self,
         state: &NetworkState,
@@ -62,13 +66,13 @@ impl MemberTracker {
         });
         for (&id, network) in state.networks().iter() {
             let Some(firewall) = &network.firewall else { continue };
-            let mut census = Census::default();
+            let mut census = NetworkCensus::default();
             census.add_pools(state, network, firewall, pools);
             census.add_hosts(state, network, lanes);
             for port in all_ports.get(&id).into_iter().flatten() {
                 census.add_port(state, network, firewall, port);
             }
-            let new = census.seen.keys().filter(|mac| !firewall.members.contains_key(mac));
+            let new = census.sightings.keys().filter(|mac| !firewall.members.contains_key(mac));
             let room = MAX_MEMBERS.saturating_sub(firewall.members.len());
             for &mac in firewall.members.keys().chain(new.take(room)) {
                 let recorded = firewall.members.get(&mac);
@@ -83,7 +87,7 @@ impl MemberTracker {
                     now >= since + HOLDER_LOSS
                 });
                 let holder = successor.or(holder);
-                if holder != recorded && bytes < REPORT_BYTES {
+                if holder != recorded && bytes < MAX_REPORT_BYTES {
                     bytes += size_in_report(holder);
                     report.networks.entry(id).or_default().insert(mac, holder.cloned());
                 }
@@ -92,7 +96,7 @@ impl MemberTracker {
                 let since = earlier.unready_since.get(&id).copied().unwrap_or(now);
                 self.unready_since.insert(id, since);
                 let is_complete = census.silent_pools.is_empty() && !census.has_untried_host;
-                if bytes < REPORT_BYTES && (is_complete || now >= since + FIRST_MEMBERS) {
+                if bytes < MAX_REPORT_BYTES && (is_complete || now >= since + FIRST_MEMBERS) {
                     report.networks.entry(id).or_default();
                     report.ready.insert(id);
                 }
@@ -109,32 +113,52 @@ impl MemberTracker {
 
 /// What the pictures show of one network.
 #[derive(Default)]
-struct Census {
-    seen: BTreeMap<Mac, Vec<Sighting>>,
-    /// Also those whose VMs are not watched yet.
+struct NetworkCensus {
+    sightings: BTreeMap<Mac, Vec<VmSighting>>,
+    /// The XCP-ng pools that don't answer, or whose VMs are not watched yet.
     silent_pools: BTreeSet<PoolId>,
     silent_hosts: BTreeMap<HostId, SilentHost>,
-    /// A host is silent, and no pool lists its VMs.
+    /// Whether a host does not answer, and no pool lists its VMs.
     has_silent_static_host: bool,
+    /// Whether the leader is still connecting to a host whose VMs no pool lists.
     has_untried_host: bool,
 }
 
+/// A host that does not answer.
 struct SilentHost {
     pool: PoolId,
+    /// Whether the leader has tried the host, and has no sign of life from it.
     is_lost: bool,
 }
 
-struct Sighting {
+/// A VM with a certain MAC address, as a pool's record or a host's port shows it.
+struct VmSighting {
     member: Member,
-    /// A pool still says so of the VMs on a dead host.
+    /// Whether the VM is said to run. A pool still says so of the VMs on a dead host.
     runs: bool,
-    /// On a host that answers.
+    /// Whether the VM has a port on a host that answers.
     has_port: bool,
-    /// Its port waits, like that of a paused copy.
+    /// Whether the VM's port waits, like that of a paused copy.
     is_waiting: bool,
 }
 
-impl Census {
+/// Orders the VMs that have one MAC address; the least gets it. A VM that runs needs the address most, and a
+/// port on a host that answers proves more than a pool's record.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct HolderPreference {
+    is_halted: bool,
+    lacks_port: bool,
+    is_waiting: bool,
+}
+
+/// Orders the sightings of one VM; the least is recorded. A migrating VM counts where it runs.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct SightingPreference {
+    is_halted: bool,
+    is_waiting: bool,
+}
+
+impl NetworkCensus {
     fn add_pools(
         &mut self,
         state: &NetworkState,
@@ -151,7 +175,7 @@ impl Census {
         for &pool in
             network.pools.keys().filter(|pool| state.pools().get(pool).and_then(Pool::xapi).is_some())
         {
-            let found = pools.get(&pool).map(|picture| in_pool(state, network.id, picture));
+            let found = pools.get(&pool).map(|picture| pool_networks(state, network.id, picture));
             if found.as_ref().is_none_or(|found| found.iter().any(|(_, it)| it.fail_mode.is_none())) {
                 self.silent_pools.insert(pool);
             }
@@ -160,7 +184,7 @@ impl Census {
                 for (&mac, &runs) in &vm.macs {
                     let (name, tags) = (vm.label.clone(), tags_of(vm));
                     let member = Member { vm: uuid.to_string(), name, tags, pool: Some(pool), host: None };
-                    self.seen.entry(mac).or_default().push(Sighting {
+                    self.sightings.entry(mac).or_default().push(VmSighting {
                         member,
                         runs,
                         has_port: false,
@@ -194,8 +218,8 @@ impl Census {
         let host = state.hosts().get(&port.host).filter(|host| network.spans(host));
         let (Some(host), Ok(mac)) = (host, port.guest.mac.parse::<Mac>()) else { return };
         let vm = Member::id_of(port.port, port.guest);
-        let mut seen = self.seen.get_mut(&mac).into_iter().flatten();
-        if let Some(listed) = seen.find(|it| it.member.is(vm) && it.member.pool == Some(host.pool)) {
+        let mut sightings = self.sightings.get_mut(&mac).into_iter().flatten();
+        if let Some(listed) = sightings.find(|it| it.member.is(vm) && it.member.pool == Some(host.pool)) {
             listed.runs = true;
             listed.is_waiting = port.is_waiting && (listed.is_waiting || !listed.has_port);
             listed.has_port = true;
@@ -209,7 +233,7 @@ impl Census {
             _ if self.silent_pools.contains(&host.pool) || vm.len() > MAX_LABEL => return,
             _ => Member { vm: vm.to_owned(), host: Some(host.id), ..Member::default() },
         };
-        self.seen.entry(mac).or_default().push(Sighting {
+        self.sightings.entry(mac).or_default().push(VmSighting {
             member,
             runs: true,
             has_port: true,
@@ -219,43 +243,53 @@ impl Census {
 
     /// The VM with a port that waits for the address, if the recorded holder can't be on a host that works.
     fn successor(&self, mac: Mac, recorded: &Member) -> Option<&Member> {
-        let seen = self.seen.get(&mac)?;
-        let own = || seen.iter().filter(|it| it.member.vm == recorded.vm);
-        let rival = seen.iter().find(|it| it.has_port).filter(|_| !own().any(|it| it.has_port))?;
+        let sightings = self.sightings.get(&mac)?;
+        let own = || sightings.iter().filter(|it| it.member.vm == recorded.vm);
+        let rival = sightings.iter().find(|it| it.has_port).filter(|_| !own().any(|it| it.has_port))?;
         let may_have_moved = !self.is_unheard(recorded) && own().next().is_none();
-        let mut places = self
+        let mut possible_hosts = self
             .silent_hosts
             .iter()
             .filter(|(id, host)| {
                 may_have_moved || recorded.host == Some(**id) || recorded.pool == Some(host.pool)
             })
             .peekable();
-        (places.peek().is_some() && places.all(|(_, host)| host.is_lost)).then_some(&rival.member)
+        (possible_hosts.peek().is_some() && possible_hosts.all(|(_, host)| host.is_lost))
+            .then_some(&rival.member)
     }
 
+    /// Whether the member's recorded pool or host does not answer.
     fn is_unheard(&self, member: &Member) -> bool {
         member.pool.is_some_and(|pool| self.silent_pools.contains(&pool))
             || member.host.is_some_and(|host| self.silent_hosts.contains_key(&host))
     }
 
-    fn may_be_lost(&self, sighting: &Sighting) -> bool {
+    /// Whether the VM has no port, and its pool has a lost host on which it may be.
+    fn may_be_lost(&self, sighting: &VmSighting) -> bool {
         !sighting.has_port
             && self.silent_hosts.values().any(|host| host.is_lost && sighting.member.pool == Some(host.pool))
     }
 
-    /// `is_long_missing` is called if the recorded holder is not where it was, and nowhere else.
+    /// The VM that should hold an address, by the table at the top of this file without its first row.
+    /// `is_long_missing` is called only if the recorded holder is missing, since it starts a timer.
     fn holder<'a>(
         &'a self,
         mac: Mac,
         recorded: Option<&'a Member>,
         is_long_missing: impl FnOnce() -> bool,
     ) -> Option<&'a Member> {
-        let seen = || self.seen.get(&mac).into_iter().flatten();
-        let first = seen().min_by_key(|it| (!it.runs, !it.has_port, it.is_waiting));
+        let sightings = || self.sightings.get(&mac).into_iter().flatten();
+        let first = sightings().min_by_key(|it| HolderPreference {
+            is_halted: !it.runs,
+            lacks_port: !it.has_port,
+            is_waiting: it.is_waiting,
+        });
         let Some(recorded) = recorded else { return first.map(|it| &it.member) };
         let rival = first.filter(|it| it.runs && !self.may_be_lost(it)).map(|it| &it.member);
-        // If neither place of a migrating VM waits, the first counts: the sightings have a fixed order.
-        let own = seen().filter(|it| it.member.vm == recorded.vm).min_by_key(|it| (!it.runs, it.is_waiting));
+        // If neither port of a migrating VM waits, the first counts: the sightings have a fixed order.
+        let own = sightings()
+            .filter(|it| it.member.vm == recorded.vm)
+            .min_by_key(|it| SightingPreference { is_halted: !it.runs, is_waiting: it.is_waiting });
         let all_answer = self.silent_pools.is_empty() && !self.has_silent_static_host;
         match own {
             Some(own) if own.runs => Some(&own.member),
@@ -272,9 +306,10 @@ impl Census {
 
 /// What the hosts that answer show of the others.
 struct SignsOfLife {
-    /// They answer, or a tunnel to them is up.
+    /// The hosts that answer, or to which a tunnel is up.
     hosts: BTreeSet<HostId>,
-    /// None of their hosts answers, but a tunnel leads there. Nobody reports on the hosts behind it.
+    /// The pools in which no host answers, but to which a tunnel is up. Nobody reports on the hosts behind
+    /// that tunnel.
     pools: BTreeSet<PoolId>,
 }
 
@@ -294,6 +329,7 @@ impl SignsOfLife {
     }
 }
 
+/// Estimates the bytes of one entry in a report's JSON.
 fn size_in_report(member: Option<&Member>) -> usize {
     let texts = member.into_iter().flat_map(|it| it.tags.iter().chain([&it.vm, &it.name]));
     64 + texts.map(|text| text.len() + 3).sum::<usize>()

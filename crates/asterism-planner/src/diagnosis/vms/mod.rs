@@ -33,8 +33,8 @@ pub use tracker::VmTracker;
 /// The pictures of the XCP-ng pools that answer.
 pub type PoolPictures<'a> = BTreeMap<PoolId, &'a ObservedPool>;
 
-/// A pool's objects for a network: one, unless something is wrong.
-fn in_pool<'a>(
+/// A pool's XAPI networks that stand for one of our networks: one, unless something is wrong.
+fn pool_networks<'a>(
     state: &NetworkState,
     network: NetworkId,
     picture: &'a ObservedPool,
@@ -50,17 +50,18 @@ pub struct VmPort<'a> {
     pub host: HostId,
     pub port: &'a str,
     pub guest: &'a ObservedGuest,
-    /// Whether it is one of [`LaneStatus::waiting_ports`].
+    /// Whether the port is one of [`LaneStatus::waiting_ports`]: no VM runs on it.
     pub is_waiting: bool,
 }
 
 impl<'a> VmPort<'a> {
-    /// Equal for the ports of one VM on one host. A port without a VM id counts as a VM.
+    /// Identifies the port's VM on its host. A port without a VM id counts as a VM of its own.
     pub fn owner(&self) -> (HostId, &'a str) {
         (self.host, if self.guest.vm.is_empty() { self.port } else { &self.guest.vm })
     }
 
-    /// A port without its device is left from a VM that no longer runs there.
+    /// Whether the port's network device exists. A port without one is left from a VM that no longer runs
+    /// there.
     pub fn has_device(&self) -> bool {
         self.guest.error.is_none()
     }
@@ -71,12 +72,13 @@ pub fn ports(lane: &LaneStatus) -> impl Iterator<Item = VmPort<'_>> {
     last_ports(lane, None).filter(|port| lane.evidence.answers() && port.has_device())
 }
 
-/// The same without those that wait.
+/// The [`ports`] of a host on which a VM runs, without the waiting ones.
 pub fn running_ports(lane: &LaneStatus) -> impl Iterator<Item = VmPort<'_>> {
     ports(lane).filter(|port| !port.is_waiting)
 }
 
-/// All VM ports in a host's last picture. Without one, those that an earlier leader recorded with its outage.
+/// All VM ports in a host's last picture. Without a picture, the ports that an earlier leader recorded with
+/// the host's outage.
 pub fn last_ports<'a>(lane: &'a LaneStatus, outage: Option<&'a Outage>) -> impl Iterator<Item = VmPort<'a>> {
     let bridges = lane.picture.iter().flat_map(|picture| picture.bridges.values());
     let recorded = outage.filter(|_| lane.picture.is_none()).into_iter().flat_map(|outage| &outage.vms);
@@ -91,8 +93,10 @@ pub fn last_ports<'a>(lane: &'a LaneStatus, outage: Option<&'a Outage>) -> impl 
     shown.map(|it| VmPort { is_waiting: lane.waiting_ports.contains_key(it.port), ..it }).chain(recorded)
 }
 
+/// The VM ports of a bridge, one for each interface.
+///
 /// XCP-ng plugs two devices for one interface: `vif1.0`, and the emulated `tap1.0` until the VM has loaded
-/// its drivers. Only one is returned: the `vif`, unless only the `tap` has a link.
+/// its drivers. The `vif` is returned, unless only the `tap` has a link.
 fn bridge_ports(host: HostId, bridge: &ObservedBridge) -> impl Iterator<Item = VmPort<'_>> {
     bridge.guests.iter().filter_map(move |(port, guest)| {
         let sibling = |own: &str, other: &str| {

@@ -14,6 +14,7 @@ pub struct Stranded {
     pub remedy: String,
 }
 
+/// What an operator has removed: a network, a pool from a network, or a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Removal {
     Network(NetworkId),
@@ -32,7 +33,7 @@ impl Removal {
         }
     }
 
-    /// Where the VMs are, and what connects them again.
+    /// Two parts of a message: where the VMs are, and the command that connects them again.
     fn describe(self, state: &NetworkState) -> [String; 2] {
         match self {
             Self::Network(id) => [

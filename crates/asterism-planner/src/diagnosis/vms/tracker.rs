@@ -11,29 +11,32 @@ use asterism_model::{
 
 use super::{
     DuplicateMac, VmChange, VmEvent, VmPort, bridge_ports,
-    interface::Interface,
-    place::{Place, Presence},
+    interface::TrackedInterface,
+    place::{PortPresence, TrackedPort},
 };
 use crate::{base::tick::Tick, reconciler::LaneStatus};
 
-/// Follows the VMs during one leadership. The first picture of a host causes no events.
+/// Follows the ports of VMs during one leadership. The first picture of a host causes no events.
+///
+/// The caller repeats four steps: [`Self::count`], [`Self::update`], [`Self::mark`] and [`Self::questions`].
 #[derive(Debug, Default)]
 pub struct VmTracker {
     /// The last picture of each host that has answered; `None` while it does not answer.
     pictures: BTreeMap<HostId, Option<Arc<ObservedHost>>>,
     pools: BTreeMap<HostId, PoolId>,
-    interfaces: BTreeMap<Key, Interface>,
-    /// The MAC addresses of interfaces with local ids. On Proxmox VE, a new port gets its address later.
-    addresses: BTreeMap<Key, Key>,
+    interfaces: BTreeMap<InterfaceKey, TrackedInterface>,
+    /// For each interface with [local ids](is_local_id): from the key with these ids to the key with its MAC
+    /// address. On Proxmox VE, a new port gets its MAC address later.
+    mac_keys: BTreeMap<InterfaceKey, InterfaceKey>,
     /// The interfaces that are not simply on one port, and when each is examined next.
-    unsettled: BTreeMap<Key, Option<Tick>>,
+    unsettled: BTreeMap<InterfaceKey, Option<Tick>>,
 }
 
-type Key = (NetworkId, Identity);
+type InterfaceKey = (NetworkId, InterfaceIdentity);
 
 /// The best available identifier of an interface.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Identity {
+enum InterfaceIdentity {
     Mac(String),
     /// The ids of the VM and of its interface, and the pool if other pools may have the same ids.
     Ids(Option<PoolId>, String, String),
@@ -42,54 +45,56 @@ enum Identity {
 }
 
 impl VmTracker {
-    /// Compares the hosts with the last call. `lanes` are ordered by host id. Only changed bridges are read.
+    /// Compares the hosts with the last call, and returns the events. `lanes` are ordered by host id. Only
+    /// changed bridges are read.
     pub fn update(&mut self, state: &NetworkState, lanes: &[LaneStatus], now: Tick) -> Vec<VmEvent> {
         let is_removed = |host: &HostId| lanes.binary_search_by_key(host, |lane| lane.host).is_err();
         for host in self.pictures.keys().copied().filter(is_removed).collect::<Vec<_>>() {
-            self.compare(host, None, now);
+            self.compare_pictures(host, None, now);
             self.pictures.remove(&host);
             self.pools.remove(&host);
         }
         for lane in lanes {
             self.pools.extend(state.hosts().get(&lane.host).map(|host| (host.id, host.pool)));
-            self.compare(lane.host, lane.picture.as_ref().filter(|_| lane.evidence.answers()), now);
+            self.compare_pictures(lane.host, lane.picture.as_ref().filter(|_| lane.evidence.answers()), now);
         }
         let silent = self.pictures.iter().filter(|(_, picture)| picture.is_none());
         let silent: BTreeSet<HostId> = silent.map(|(host, _)| *host).collect();
         let (mut events, known) = (Vec::new(), self.interfaces.len());
         self.unsettled.retain(|key, deadline| {
             let Some(interface) = self.interfaces.get_mut(key) else { return false };
-            let mut report = |change, place: &Place| events.push(event(key, change, place));
+            let mut report = |change, port: &TrackedPort| events.push(event(key, change, port));
             *deadline = interface.report(key.1.mac().is_some(), &silent, now, &mut report);
-            match interface.places.as_slice() {
+            match interface.ports.as_slice() {
                 [] => {
                     self.interfaces.remove(key);
                     false
                 }
-                [only] => only.presence != Presence::Reported,
+                [only] => only.presence != PortPresence::Reported,
                 _ => true,
             }
         });
         if self.interfaces.len() < known {
-            self.addresses.retain(|_, key| self.interfaces.contains_key(key));
+            self.mac_keys.retain(|_, key| self.interfaces.contains_key(key));
         }
         events
     }
 
-    /// The ports whose counters [`Self::count`] needs.
+    /// The ports whose frame counters the caller must read for [`Self::count`], by host.
     pub fn questions(&self) -> BTreeMap<HostId, BTreeSet<String>> {
         let mut questions = BTreeMap::<_, BTreeSet<_>>::new();
-        for place in self.unsettled().flat_map(|(_, interface)| interface.in_question()) {
-            questions.entry(place.host).or_default().insert(place.port.clone());
+        for port in self.unsettled().flat_map(|(_, interface)| interface.needing_counters()) {
+            questions.entry(port.host).or_default().insert(port.name.clone());
         }
         questions
     }
 
-    /// Reads how many frames the VMs on ports have sent, for the next [`Self::update`].
+    /// Records how many frames the VMs have sent, for the next [`Self::update`]. `frames` returns the counter
+    /// of a host's port, if it is known.
     pub fn count(&mut self, frames: impl Fn(HostId, &str) -> Option<u64>) {
         for key in self.unsettled.keys() {
-            for place in self.interfaces.get_mut(key).into_iter().flat_map(|it| &mut it.places) {
-                place.count(frames(place.host, &place.port));
+            for port in self.interfaces.get_mut(key).into_iter().flat_map(|it| &mut it.ports) {
+                port.record_counter(frames(port.host, &port.name));
             }
         }
     }
@@ -97,9 +102,9 @@ impl VmTracker {
     /// Sets [`LaneStatus::waiting_ports`].
     pub fn mark(&self, lanes: &mut [LaneStatus]) {
         lanes.iter_mut().for_each(|lane| lane.waiting_ports.clear());
-        for (place, why) in self.unsettled().flat_map(|(_, interface)| interface.waiting()) {
-            if let Ok(at) = lanes.binary_search_by_key(&place.host, |lane| lane.host) {
-                lanes[at].waiting_ports.insert(place.port.clone(), why);
+        for (port, why) in self.unsettled().flat_map(|(_, interface)| interface.waiting()) {
+            if let Ok(at) = lanes.binary_search_by_key(&port.host, |lane| lane.host) {
+                lanes[at].waiting_ports.insert(port.name.clone(), why);
             }
         }
     }
@@ -112,22 +117,24 @@ impl VmTracker {
     pub fn duplicates(&self) -> Vec<DuplicateMac> {
         let duplicates = self.unsettled().filter(|(_, interface)| interface.is_duplicate);
         let duplicates = duplicates.filter_map(|((network, identity), interface)| {
-            let ports = interface.active().map(|place| (place.host, place.port.clone())).collect();
+            let ports = interface.active().map(|port| (port.host, port.name.clone())).collect();
             Some(DuplicateMac { network: *network, mac: identity.mac()?.to_owned(), ports })
         });
         duplicates.collect()
     }
 
-    fn unsettled(&self) -> impl Iterator<Item = (&Key, &Interface)> {
+    fn unsettled(&self) -> impl Iterator<Item = (&InterfaceKey, &TrackedInterface)> {
         self.unsettled.keys().filter_map(|key| self.interfaces.get_key_value(key))
     }
 
-    fn compare(&mut self, host: HostId, new: Option<&Arc<ObservedHost>>, now: Tick) {
+    /// Records the ports that a host has gained or lost since its last picture, and their link states. `new`
+    /// is `None` if the host does not answer.
+    fn compare_pictures(&mut self, host: HostId, new: Option<&Arc<ObservedHost>>, now: Tick) {
         if self.pictures.get(&host).and_then(Option::as_ref).map(Arc::as_ptr) == new.map(Arc::as_ptr) {
             return;
         }
         let old = self.pictures.insert(host, new.cloned());
-        let presence = if old.is_none() { Presence::Reported } else { Presence::New };
+        let presence = if old.is_none() { PortPresence::Reported } else { PortPresence::New };
         let old = old.flatten();
         let (old, new) = (old.as_deref(), new.map(Arc::as_ref));
         let pool = self.pools.get(&host).copied();
@@ -140,59 +147,61 @@ impl VmTracker {
             match before.get(id) {
                 Some(old) if old.is_link_up == guest.is_link_up => {}
                 Some(_) => {
-                    let places = self.edit(key).places.iter_mut();
-                    places
-                        .filter(|it| it.host == host && it.port == *port)
+                    let ports = self.edit(key).ports.iter_mut();
+                    ports
+                        .filter(|it| it.host == host && it.name == *port)
                         .for_each(|it| it.has_link = has_link);
                 }
                 None => {
                     self.learn_address(key, pool, guest);
-                    let places = &mut self.edit(key).places;
+                    let ports = &mut self.edit(key).ports;
                     // Nearly all interfaces have one port.
-                    places.reserve_exact(1);
-                    places.push(Place {
+                    ports.reserve_exact(1);
+                    ports.push(TrackedPort {
                         host,
-                        port: (*port).into(),
+                        name: (*port).into(),
                         vm: (*vm).into(),
-                        known_as: guest.mac.is_empty().then(|| guest.interface.clone()),
+                        interface_id: guest.mac.is_empty().then(|| guest.interface.clone()),
                         presence,
                         since: now,
                         has_link,
-                        frames: None,
-                        growths: 0,
+                        sent_frames: None,
+                        counter_increases: 0,
                     });
                 }
             }
         }
     }
 
-    /// The ports of this interface that lack its MAC address count as having it.
-    fn learn_address(&mut self, key: &Key, pool: Option<PoolId>, guest: &ObservedGuest) {
+    /// Records the MAC address of an interface with local ids. The interface's ports that lack the address
+    /// count as having it.
+    fn learn_address(&mut self, key: &InterfaceKey, pool: Option<PoolId>, guest: &ObservedGuest) {
         if guest.mac.is_empty() || !is_local_id(&guest.vm) {
             return;
         }
-        let ids = (key.0, Identity::Ids(pool, guest.vm.clone(), guest.interface.clone()));
-        let former = self.addresses.insert(ids.clone(), key.clone()).unwrap_or(ids);
+        let ids = (key.0, InterfaceIdentity::Ids(pool, guest.vm.clone(), guest.interface.clone()));
+        let former = self.mac_keys.insert(ids.clone(), key.clone()).unwrap_or(ids);
         if former != *key && self.interfaces.contains_key(&former) {
-            let lacks_it = |it: &mut Place| {
-                (self.pools.get(&it.host).copied(), &it.vm, it.known_as.as_ref())
+            let lacks_mac = |it: &mut TrackedPort| {
+                (self.pools.get(&it.host).copied(), &it.vm, it.interface_id.as_ref())
                     == (pool, &guest.vm, Some(&guest.interface))
             };
-            let places = self.interfaces.get_mut(&former).map(|it| it.places.extract_if(.., lacks_it));
-            let places = Vec::from_iter(places.into_iter().flatten());
+            let ports = self.interfaces.get_mut(&former).map(|it| it.ports.extract_if(.., lacks_mac));
+            let ports = Vec::from_iter(ports.into_iter().flatten());
             self.unsettled.insert(former, None);
-            self.edit(key).places.extend(places);
+            self.edit(key).ports.extend(ports);
         }
     }
 
-    fn edit(&mut self, key: &Key) -> &mut Interface {
-        let key = self.addresses.get(key).unwrap_or(key);
+    /// Finds or adds an interface, and marks it as unsettled.
+    fn edit(&mut self, key: &InterfaceKey) -> &mut TrackedInterface {
+        let key = self.mac_keys.get(key).unwrap_or(key);
         self.unsettled.insert(key.clone(), None);
         self.interfaces.entry(key.clone()).or_default()
     }
 }
 
-impl Identity {
+impl InterfaceIdentity {
     fn of(pool: Option<PoolId>, VmPort { host, port, guest, .. }: VmPort<'_>) -> Self {
         match (guest.mac.as_str(), guest.vm.as_str(), guest.interface.as_str()) {
             ("", "", "") => Self::Port(host, port.into()),
@@ -212,7 +221,7 @@ fn changed_ports<'a>(
     host: HostId,
     picture: Option<&'a ObservedHost>,
     other: Option<&ObservedHost>,
-) -> BTreeMap<(Key, &'a str, &'a str), &'a ObservedGuest> {
+) -> BTreeMap<(InterfaceKey, &'a str, &'a str), &'a ObservedGuest> {
     let changed = picture.into_iter().flat_map(|picture| &picture.bridges).filter(|(uuid, bridge)| {
         !other.and_then(|other| other.bridges.get(uuid)).is_some_and(|other| {
             other.is_one_with(bridge) || (other.network, &other.guests) == (bridge.network, &bridge.guests)
@@ -220,11 +229,11 @@ fn changed_ports<'a>(
     });
     let ports = changed.flat_map(|(_, bridge)| bridge_ports(host, bridge)).filter(VmPort::has_device);
     ports
-        .map(|it| (((it.network, Identity::of(pool, it)), it.port, it.guest.vm.as_str()), it.guest))
+        .map(|it| (((it.network, InterfaceIdentity::of(pool, it)), it.port, it.guest.vm.as_str()), it.guest))
         .collect()
 }
 
-fn event((network, identity): &Key, change: VmChange, place: &Place) -> VmEvent {
-    let Place { host, port, vm, .. } = place.clone();
+fn event((network, identity): &InterfaceKey, change: VmChange, port: &TrackedPort) -> VmEvent {
+    let TrackedPort { host, name: port, vm, .. } = port.clone();
     VmEvent { change, network: *network, host, port, vm, mac: identity.mac().unwrap_or_default().into() }
 }

@@ -1,4 +1,7 @@
 //! Compares what the state lists as [unseen](asterism_model::unseen) with the hosts' pictures (ADR 53).
+//!
+//! An *opening* is a way into a network that an operator has removed: a gateway, the tunnels of a pool or a
+//! host, or unencrypted tunnels. It counts as open at a host until that host shows that the rows are gone.
 
 use std::collections::BTreeSet;
 
@@ -13,16 +16,17 @@ use crate::{
     reconciler::{LaneStatus, Phase},
 };
 
-/// Keeps a report far below the largest entry of the log. The next report has the rest.
-const MAX_CLOSED: usize = 20_000;
+/// How many pairs of an opening and a host one report closes. This keeps a report far below the largest entry
+/// of the log. The next report has the rest.
+const MAX_CLOSED_PER_REPORT: usize = 20_000;
 
-/// A removed way in, and the hosts that have not shown its end.
+/// An opening, and the hosts that have not shown that it is closed.
 #[derive(Debug)]
 pub struct StillOpen<'a> {
     pub opening: &'a Opening,
     /// Never empty.
     pub hosts: Vec<HostId>,
-    /// Whether the last picture of each has the rows.
+    /// Whether the last picture of each of these hosts has the opening's rows.
     is_certain: bool,
 }
 
@@ -45,11 +49,12 @@ pub fn still_open<'a>(
     all
 }
 
-/// What the leader of `epoch` has to record. Its `lanes` work on `revision`.
+/// What the leader of `epoch` has to record: hosts that have answered for the first time, and openings that
+/// hosts have closed. `lanes` work on the state of `revision`.
 pub fn report(state: &NetworkState, epoch: u64, revision: u64, lanes: &[LaneStatus]) -> Option<Seen> {
     let answered = state.unseen().hosts.iter().filter(|host| lane(lanes, **host).is_some_and(has_answered));
     let mut seen = Seen { epoch, answered: answered.copied().collect(), ..Seen::default() };
-    let mut room = MAX_CLOSED;
+    let mut room = MAX_CLOSED_PER_REPORT;
     // A lane that works on an older state may still write the rows.
     for (number, opening) in state.unseen().openings.iter().filter(|(_, it)| it.revision <= revision) {
         let closed = opening.hosts.iter().filter_map(|host| lane(lanes, *host)).filter(|lane| {
@@ -71,7 +76,7 @@ pub fn has_never_answered(state: &NetworkState, lane: &LaneStatus) -> bool {
 }
 
 impl StillOpen<'_> {
-    /// Without the name of the network.
+    /// Says what is open and where, without the name of the network.
     pub fn text(&self, state: &NetworkState) -> String {
         let way = match &self.opening.way {
             Way::Gateway { gateway, .. } => format!("the removed gateway to {gateway}"),
@@ -83,6 +88,7 @@ impl StillOpen<'_> {
         format!("{way} {} open at {hosts}", if self.is_certain { "is still" } else { "may still be" })
     }
 
+    /// [`Self::text`] after the name of the network, if the opening has one.
     pub fn sentence(&self, state: &NetworkState) -> String {
         let network = self.opening.way.network().map(|id| format!("network {}: ", state.last_name(id)));
         network.unwrap_or_default() + &self.text(state)
@@ -107,7 +113,7 @@ fn has_answered(lane: &LaneStatus) -> bool {
     lane.picture.is_some() || lane.evidence.answers()
 }
 
-/// `None` if it is unknown.
+/// Whether a host still has this way into a network; `None` if that is unknown.
 fn is_open(state: &NetworkState, way: &Way, lane: &LaneStatus) -> Option<bool> {
     // Only a second entry for another host's switch answers without a picture.
     let Some(picture) = &lane.picture else { return lane.evidence.answers().then_some(false) };

@@ -38,30 +38,39 @@ pub struct PoolExplanation<'a> {
     pub pool: PoolId,
     /// `None` if the pool has no center.
     pub star: Option<&'a Star>,
-    /// In the order in which they would be elected.
+    /// The pool's hosts, in the order in which they would be elected.
     pub candidates: Vec<Candidate>,
 }
 
-/// A host as a candidate.
+/// A host as a candidate for star-center.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Candidate {
     pub host: HostId,
     pub rank: Option<Rank>,
-    /// By preference.
+    /// The host's uplinks, the preferred one first.
     pub uplinks: Vec<HostId>,
     pub may_be_elected: bool,
-    /// Whether the operator prefers it as center of this network.
+    /// Whether the operator prefers the host as center of this network.
     pub is_preferred: bool,
-    /// Whether it has no bonds although the network asks for two uplinks.
+    /// Whether the host has no bonds although the network asks for two uplinks.
     pub lacks_bonds: bool,
-    /// The number of stars whose center it is.
+    /// The number of stars whose center the host is.
     pub stars: usize,
-    /// The number of stars whose standby it is.
+    /// The number of stars whose standby the host is.
     pub standbys: usize,
-    /// Its health, or that it is disabled, as text.
+    /// The host's health, or why it can't be elected or be the gateway, as text.
     pub standing: String,
-    /// Its BFD load over all networks.
+    /// The host's BFD load over all networks.
     pub bfd: BfdLoad,
+}
+
+/// Orders candidates, the best first. Hosts that can't be elected come last, and the others are compared as
+/// in an election: by fitness, then by the roles that they already have.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct CandidateOrder<Fitness, Score> {
+    is_ineligible: bool,
+    fitness: Option<Fitness>,
+    load: Option<Score>,
 }
 
 /// Explains one network; `None` if it does not exist. A member has the choices of its trunk.
@@ -113,10 +122,14 @@ pub fn explain<'a>(
                 bfd: budget.host(host.id),
             })
             .collect();
-        let score = |candidate: &Candidate| {
-            members.get(candidate.host).map(|host| (election.fitness(host), load.score(host)))
-        };
-        candidates.sort_by_key(|candidate| (!candidate.may_be_elected, score(candidate)));
+        candidates.sort_by_key(|candidate| {
+            let host = members.get(candidate.host);
+            CandidateOrder {
+                is_ineligible: !candidate.may_be_elected,
+                fitness: host.map(|host| election.fitness(host)),
+                load: host.map(|host| load.score(host)),
+            }
+        });
         let star = topology.and_then(|topology| topology.stars.get(pool));
         PoolExplanation { pool: *pool, star, candidates }
     });

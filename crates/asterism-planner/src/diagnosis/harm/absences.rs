@@ -4,7 +4,8 @@ use asterism_model::{NetworkState, Timestamp, alarms::Absences, problem::Object}
 
 use crate::{diagnosis::vms::last_ports, reconciler::LaneStatus};
 
-/// The current value. A new controller counts as maintenance until it has replaced the old one.
+/// Computes what is in maintenance and since when, and which absent hosts have no VMs. A new controller
+/// counts as maintenance until it has replaced the old one.
 pub fn absences(state: &NetworkState, lanes: &[LaneStatus], now: Timestamp) -> Absences {
     let (known, members) = (&state.alarms().absences, state.membership());
     let hosts = state.hosts().values().filter(|host| host.is_in_maintenance());

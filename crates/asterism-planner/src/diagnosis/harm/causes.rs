@@ -22,11 +22,11 @@ use crate::{
     rows::target::Targets,
 };
 
-/// The failures of a whole host. Each explains those after it.
-const FAILURES: [Kind; 5] =
+/// The failures of a whole host. Each explains the later ones in this list.
+const HOST_FAILURES: [Kind; 5] =
     [Kind::Unreachable, Kind::InterfaceError, Kind::SickHost, Kind::Flapping, Kind::Dead];
-/// What a failure explains on a host that still answers.
-const OF_PATHS: [Kind; 9] = [
+/// The problems that a failure explains on a host that still answers.
+const PATH_PROBLEMS: [Kind; 9] = [
     Kind::SickHost,
     Kind::SickPath,
     Kind::Flapping,
@@ -37,8 +37,8 @@ const OF_PATHS: [Kind; 9] = [
     Kind::Detour,
     Kind::ComingUp,
 ];
-/// One fault gives each network with own tunnels or rules such a problem.
-const REPEATED: [Kind; 8] = [
+/// The problems that one fault causes in each network with its own tunnels or rules.
+const REPEATED_PER_NETWORK: [Kind; 8] = [
     Kind::SickPath,
     Kind::Saturated,
     Kind::NoStandby,
@@ -50,16 +50,16 @@ const REPEATED: [Kind; 8] = [
 ];
 
 /// The position of a problem in the list.
-type Index = usize;
+type ProblemIndex = usize;
 
-/// The first cause of each effect.
+/// Maps each problem that follows from another to its root cause.
 pub(super) fn find(
     state: &NetworkState,
     view: View<'_>,
     targets: &Targets<'_>,
     problems: &[Problem],
-) -> BTreeMap<Index, Index> {
-    let finder = Finder::new(state, view, targets, problems);
+) -> BTreeMap<ProblemIndex, ProblemIndex> {
+    let finder = CauseFinder::new(state, view, targets, problems);
     let direct = (0..problems.len()).filter_map(|at| Some((at, finder.cause_of(at)?)));
     let mut causes = BTreeMap::from_iter(direct.filter(|(effect, cause)| effect != cause));
     add_repetitions(problems, &mut causes);
@@ -68,9 +68,12 @@ pub(super) fn find(
     causes.iter().filter_map(|(effect, cause)| Some((*effect, first(*cause)?))).collect()
 }
 
-fn add_repetitions(problems: &[Problem], causes: &mut BTreeMap<Index, Index>) {
-    let is_repeated =
-        |it: &Problem| REPEATED.contains(&it.kind) && it.network.is_some() && it.harm > Harm::None;
+/// Where several networks have the same problem at one place, makes that of the oldest network the cause of
+/// the others.
+fn add_repetitions(problems: &[Problem], causes: &mut BTreeMap<ProblemIndex, ProblemIndex>) {
+    let is_repeated = |it: &Problem| {
+        REPEATED_PER_NETWORK.contains(&it.kind) && it.network.is_some() && it.harm > Harm::None
+    };
     let mut left = Vec::from_iter(
         (0..problems.len()).filter(|at| is_repeated(&problems[*at]) && !causes.contains_key(at)),
     );
@@ -83,18 +86,19 @@ fn add_repetitions(problems: &[Problem], causes: &mut BTreeMap<Index, Index>) {
     }
 }
 
-struct Finder<'a> {
+struct CauseFinder<'a> {
     state: &'a NetworkState,
     view: View<'a>,
     targets: &'a Targets<'a>,
     problems: &'a [Problem],
     /// Unreachable pools, and pairs of pools that are apart.
-    of_pools: BTreeMap<&'a [PoolId], Index>,
-    failed: BTreeMap<HostId, Index>,
-    cut_off: BTreeMap<(NetworkId, HostId), Index>,
+    of_pools: BTreeMap<&'a [PoolId], ProblemIndex>,
+    /// The most basic failure of each failed host.
+    failed: BTreeMap<HostId, ProblemIndex>,
+    cut_off: BTreeMap<(NetworkId, HostId), ProblemIndex>,
 }
 
-impl<'a> Finder<'a> {
+impl<'a> CauseFinder<'a> {
     fn new(
         state: &'a NetworkState,
         view: View<'a>,
@@ -108,7 +112,7 @@ impl<'a> Finder<'a> {
         let mut failed = BTreeMap::new();
         // The error of one interface is no failure of the switch.
         let is_whole = |it: &Problem| it.kind != Kind::InterfaceError || it.network.is_none();
-        for (problem, at) in FAILURES.into_iter().flat_map(of_kind).filter(|(it, _)| is_whole(it)) {
+        for (problem, at) in HOST_FAILURES.into_iter().flat_map(of_kind).filter(|(it, _)| is_whole(it)) {
             if let Some(host) = problem.host {
                 failed.entry(host).or_insert(at);
             }
@@ -118,8 +122,8 @@ impl<'a> Finder<'a> {
         Self { state, view, targets, problems, of_pools, failed, cut_off }
     }
 
-    /// It may be the problem itself.
-    fn cause_of(&self, at: Index) -> Option<Index> {
+    /// The direct cause of a problem, which may be the problem itself.
+    fn cause_of(&self, at: ProblemIndex) -> Option<ProblemIndex> {
         let problem = &self.problems[at];
         // A link that loses packets is apart at times. Its alarm would never last long enough to begin.
         let is_relaxed_link = problem.kind == Kind::LossyLink && problem.severity == Severity::Note;
@@ -139,12 +143,12 @@ impl<'a> Finder<'a> {
             return Some(*cause);
         }
         let own = self.failed.get(&host).copied().filter(|cause| {
-            OF_PATHS.contains(&problem.kind) || !OF_PATHS.contains(&self.problems[*cause].kind)
+            PATH_PROBLEMS.contains(&problem.kind) || !PATH_PROBLEMS.contains(&self.problems[*cause].kind)
         });
         own.or_else(|| self.cause_on_path(problem, host))
     }
 
-    fn cause_on_path(&self, problem: &Problem, host: HostId) -> Option<Index> {
+    fn cause_on_path(&self, problem: &Problem, host: HostId) -> Option<ProblemIndex> {
         let network = problem.network?;
         if problem.kind == Kind::CutOff && !problem.is_local {
             let uplinks = self.targets.uplinks(host, self.state.owner_id(network));
@@ -157,8 +161,9 @@ impl<'a> Finder<'a> {
         self.failed.get(&peer).or_else(cut_off).copied()
     }
 
-    /// Redundancy that maintenance takes away has its own alarm, since the maintenance has none.
-    fn cause_in_pool(&self, problem: &Problem) -> Option<Index> {
+    /// The failed host that explains a problem of a star or a gateway. A host in maintenance is no cause: it
+    /// has no alarm, so the redundancy that it takes away needs its own.
+    fn cause_in_pool(&self, problem: &Problem) -> Option<ProblemIndex> {
         let network = self.state.networks().get(&problem.network?)?;
         let candidates = |pool| {
             self.state.hosts_of(pool).filter(|host| host.is_participant() && !is_excused(self.view, host))

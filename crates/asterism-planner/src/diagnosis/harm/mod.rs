@@ -13,7 +13,7 @@ use asterism_model::{
 };
 
 pub use self::absences::absences;
-use self::victims::{Dependents, Victims};
+use self::victims::{Dependents, VictimFinder};
 use crate::{
     diagnosis::{
         verify::{Problem, Severity, View},
@@ -25,28 +25,29 @@ use crate::{
 /// A problem with its consequences.
 #[derive(Debug, Clone)]
 pub struct Assessed<'a> {
-    /// Its `harm` is the real one, with that of its effects.
+    /// The problem, with `harm` set to what VMs really suffer from it and from its effects.
     pub problem: Problem,
-    /// The id of its alarm.
+    /// The id of the problem's alarm.
     pub id: String,
-    /// The id of the alarm that it is listed under instead.
+    /// The alarm id of the problem's root cause, under which it is listed; `None` if it has its own alarm.
     pub cause: Option<String>,
     /// The VMs that lose traffic or isolation, or whose own port has the problem.
     pub vms: Vec<VmPort<'a>>,
     pub vms_at_risk: Vec<VmPort<'a>>,
-    /// Whether it harms a host whose VMs no leader has recorded.
+    /// Whether the problem harms a host whose VMs no leader has recorded.
     pub has_unknown_vms: bool,
-    /// Whether declared maintenance explains it, and no VM is affected.
+    /// Whether declared maintenance explains the problem, and no VM is affected.
     pub is_maintenance: bool,
 }
 
+/// Adds the affected VMs, the root cause and the alarm id to each problem. The order stays.
 pub fn assess<'a>(state: &'a NetworkState, view: View<'a>, problems: Vec<Problem>) -> Vec<Assessed<'a>> {
     if problems.is_empty() {
         return Vec::new();
     }
     let targets = Targets::of(state);
     let causes = causes::find(state, view, &targets, &problems);
-    let mut victims = Victims::new(state, view, &targets);
+    let mut victims = VictimFinder::new(state, view, &targets);
     let mut all = Vec::from_iter(problems.into_iter().map(|problem| {
         let dependents = victims.of(&problem);
         assess_alone(state, view, problem, dependents)
@@ -83,7 +84,8 @@ fn assess_alone<'a>(
     Assessed { problem, id, cause: None, vms, vms_at_risk, has_unknown_vms, is_maintenance }
 }
 
-/// A pool enables a host that has booted before its switch answers. So that time is maintenance too.
+/// Whether maintenance explains a host's absence. A pool enables a host that has booted before its switch
+/// answers, so that time counts too.
 fn is_excused(view: View<'_>, host: &Host) -> bool {
     host.is_in_maintenance() || is_returning(view, host.id)
 }
@@ -92,7 +94,8 @@ fn is_returning(view: View<'_>, host: HostId) -> bool {
     view.lane(host).is_some_and(|lane| lane.pool_service.is_returning(view.now))
 }
 
-/// `verify` passes during maintenance, but not before a returning host works.
+/// Lowers the severity of a problem that maintenance explains. `verify` passes during maintenance, but not
+/// before a returning host works.
 fn mark_maintenance(view: View<'_>, problem: &mut Problem) {
     if problem.host.into_iter().chain(problem.peer).any(|host| is_returning(view, host)) {
         problem.severity = Severity::ComingUp;
@@ -103,7 +106,7 @@ fn mark_maintenance(view: View<'_>, problem: &mut Problem) {
     }
 }
 
-/// The kind and the object. Networks can be renamed, so they appear by id.
+/// The id of a problem's alarm, from its kind and its object. Networks can be renamed, so they appear by id.
 fn alarm_id(state: &NetworkState, problem: &Problem) -> String {
     let Problem { kind, shared_with, .. } = problem;
     let network = problem.network.map(|id| match state.networks().contains_key(&id) {
@@ -120,7 +123,8 @@ fn alarm_id(state: &NetworkState, problem: &Problem) -> String {
     }
 }
 
-/// The network's shared tunnels, unless the problem is about just one of several networks in them.
+/// The trunk that a problem of a network is about; `None` if the network has its own tunnels, or the problem
+/// is about just this member. `names_others` says whether the problem lists further networks.
 pub fn troubled_trunk(
     state: &NetworkState,
     kind: Kind,

@@ -20,31 +20,33 @@ use crate::{
     rows::target::Targets,
 };
 
+/// The hosts and VMs that depend on the faulty part.
 #[derive(Default)]
 pub(super) struct Dependents<'a> {
-    /// The hosts that have the problem. Empty if it is one of a whole network or star.
+    /// The hosts that have the problem. Empty for a problem of a whole network or star.
     pub hosts: Vec<HostId>,
     pub vms: Vec<VmPort<'a>>,
     /// Whether there may be VMs that nobody has seen.
     pub is_incomplete: bool,
-    /// Whether the place carries the traffic of other hosts.
+    /// Whether the faulty part carries the traffic of other hosts.
     pub has_center: bool,
 }
 
-pub(super) struct Victims<'a, 'b> {
+/// Finds the [`Dependents`] of problems, and caches what several of them need.
+pub(super) struct VictimFinder<'a, 'b> {
     state: &'a NetworkState,
     view: View<'a>,
     targets: &'b Targets<'a>,
     /// The VMs of each host, as last seen. `None` until the first problem needs them.
-    inventory: Option<Inventory<'a>>,
+    inventory: Option<VmsByHost<'a>>,
     /// By owner of tunnels and by center: the hosts that send through it.
     below: BTreeMap<NetworkId, BTreeMap<HostId, Vec<HostId>>>,
 }
 
-/// Has no entry for a host whose VMs are unknown.
-type Inventory<'a> = BTreeMap<HostId, Vec<VmPort<'a>>>;
+/// The VM ports of each host. A host whose VMs are unknown has no entry.
+type VmsByHost<'a> = BTreeMap<HostId, Vec<VmPort<'a>>>;
 
-impl<'a, 'b> Victims<'a, 'b> {
+impl<'a, 'b> VictimFinder<'a, 'b> {
     pub fn new(state: &'a NetworkState, view: View<'a>, targets: &'b Targets<'a>) -> Self {
         Self { state, view, targets, inventory: None, below: BTreeMap::new() }
     }
@@ -64,7 +66,8 @@ impl<'a, 'b> Victims<'a, 'b> {
         }
     }
 
-    /// In a star, the lower end needs the link. In a mesh, it matters only if both ends have VMs.
+    /// The dependents of a tunnel. In a star, the end that uses it as an uplink needs it. In a mesh, it
+    /// matters only if both ends have VMs.
     fn of_link(&mut self, problem: &Problem, [one, other]: [HostId; 2]) -> Dependents<'a> {
         for [lower, upper] in [[one, other], [other, one]] {
             if self.uplinks(problem, lower).contains(&upper) {
@@ -109,7 +112,7 @@ impl<'a, 'b> Victims<'a, 'b> {
         found
     }
 
-    /// A network, a star, a pool, or the link between two pools.
+    /// The dependents of a network, a star, a pool, or the link between two pools.
     fn of_area(&mut self, problem: &Problem) -> Dependents<'a> {
         let state = self.state;
         let pools = Vec::from_iter(problem.pool.into_iter().chain(problem.pools.iter().copied()));
@@ -134,7 +137,7 @@ impl<'a, 'b> Victims<'a, 'b> {
         found
     }
 
-    /// Returns whether the host's VMs are known.
+    /// Adds the wanted VMs of a host to `found`. Returns whether the host's VMs are known.
     fn add_vms(
         &mut self,
         found: &mut Dependents<'a>,
@@ -151,7 +154,8 @@ impl<'a, 'b> Victims<'a, 'b> {
         owner.map(|owner| self.targets.uplinks(host, owner).to_vec()).unwrap_or_default()
     }
 
-    /// A host that does not answer has its own problem, with its VMs.
+    /// The hosts that send through `center`. A host that does not answer is left out: it has its own problem,
+    /// with its VMs.
     fn hosts_below(&mut self, owner: NetworkId, center: HostId) -> Vec<HostId> {
         let (evidence, targets) = (self.view.evidence, self.targets);
         // Each uplink has a lower rank, so the way up ends.
@@ -180,14 +184,15 @@ impl<'a, 'b> Victims<'a, 'b> {
     }
 }
 
-/// A silent host counts with its last VMs, apart from those that run elsewhere by now.
-fn inventory<'a>(state: &'a NetworkState, view: View<'a>) -> Inventory<'a> {
+/// The VMs of all hosts. A host that does not answer counts with its last VMs, apart from those that have
+/// started elsewhere.
+fn inventory<'a>(state: &'a NetworkState, view: View<'a>) -> VmsByHost<'a> {
     let outages = state.history().outages.iter().filter(|outage| !outage.vms.is_empty());
     let outages = BTreeMap::from_iter(outages.filter_map(|it| Some((it.fault.host()?, &**it))));
     let address = |vm: &VmPort<'a>| (!vm.guest.mac.is_empty()).then_some((vm.network, &vm.guest.mac));
     let running =
         BTreeSet::from_iter(view.lanes.iter().flat_map(running_ports).filter_map(|vm| address(&vm)));
-    let mut all = Inventory::new();
+    let mut all = VmsByHost::new();
     for lane in view.lanes {
         let outage = outages.get(&lane.host).copied();
         let is_empty =

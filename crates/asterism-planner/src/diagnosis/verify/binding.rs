@@ -6,7 +6,8 @@ use super::{Inspector, Kind, Place, Severity};
 use crate::evidence::gateway::{Obstacle, locate, wanted};
 
 impl Inspector<'_> {
-    /// Returns whether the gateway waits for a confirmation.
+    /// Reports a gateway whose VLAN has changed, or leads to a host's own address. Returns whether the
+    /// gateway waits for a confirmation.
     pub(super) fn inspect_binding(
         &mut self,
         network: &PrivateNetwork,

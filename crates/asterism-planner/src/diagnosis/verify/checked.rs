@@ -13,30 +13,31 @@ use asterism_model::{
 use super::{Kind, Problem};
 use crate::base::scope::Scope;
 
-pub(super) struct Checked<'a> {
+/// The networks that one verification covers.
+pub(super) struct CheckedNetworks<'a> {
     state: &'a NetworkState,
     /// The networks and their trunks.
     pub scope: Scope,
     pub networks: Vec<&'a PrivateNetwork>,
     /// The networks with own tunnels, and the trunks of the others.
     pub owners: Vec<&'a PrivateNetwork>,
-    pub trunks: BTreeMap<NetworkId, Members<'a>>,
+    pub trunks: BTreeMap<NetworkId, CheckedMembers<'a>>,
 }
 
 /// The checked members of a trunk.
-pub(super) struct Members<'a> {
+pub(super) struct CheckedMembers<'a> {
     pub trunk: &'a PrivateNetwork,
     first: &'a PrivateNetwork,
     others: Arc<[NetworkId]>,
 }
 
-impl Members<'_> {
+impl CheckedMembers<'_> {
     pub fn ids(&self) -> impl Iterator<Item = NetworkId> {
         [self.first.id].into_iter().chain(self.others.iter().copied())
     }
 }
 
-impl<'a> Checked<'a> {
+impl<'a> CheckedNetworks<'a> {
     pub fn of(state: &'a NetworkState, scope: &Scope) -> Self {
         let networks = Vec::from_iter(state.networks().values().filter(|it| scope.contains(it.id)));
         let mut groups: BTreeMap<NetworkId, Vec<&PrivateNetwork>> = BTreeMap::new();
@@ -53,7 +54,7 @@ impl<'a> Checked<'a> {
             if is_trunk(id) {
                 let others = others.iter().map(|it| it.id).collect();
                 checked.scope.add(id);
-                checked.trunks.insert(id, Members { trunk: owner, first, others });
+                checked.trunks.insert(id, CheckedMembers { trunk: owner, first, others });
             }
         }
         checked
@@ -64,23 +65,25 @@ impl<'a> Checked<'a> {
         self.state.networks_and_trunks_at(host).filter(|it| self.scope.contains(it.id))
     }
 
-    /// The name for an owner of tunnels in a command.
+    /// The network name that a suggested command uses for an owner of tunnels. For a trunk, this is its first
+    /// checked member.
     pub fn name(&self, owner: &'a PrivateNetwork) -> &'a Name {
         &self.trunks.get(&owner.id).map_or(owner, |it| it.first).name
     }
 
-    /// `blue`, or `blue and 2 other networks`
+    /// Names an owner of tunnels in a message: `blue`, or `blue and 2 other networks`.
     pub fn label(&self, owner: &'a PrivateNetwork) -> String {
         and_others(self.name(owner).as_str(), self.trunks.get(&owner.id).map_or(0, |it| it.others.len()))
     }
 
-    /// The same for some members.
+    /// Names some members of a trunk in a message: `blue`, or `blue and 2 other networks`.
     pub fn label_of(&self, members: &[NetworkId]) -> String {
         let [first, others @ ..] = members else { return String::new() };
         and_others(&self.state.network_label(*first), others.len())
     }
 
-    /// Replaces a trunk by its members. What is left of a former trunk is a problem of its host.
+    /// Replaces the trunk in a problem by its members, or sets [`Problem::is_local`]. What is left of a
+    /// former trunk is a problem of its host.
     pub fn resolve(&self, problem: &mut Problem) {
         let Some(id) = problem.network else { return };
         if is_trunk(id) {

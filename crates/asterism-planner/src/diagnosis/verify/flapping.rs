@@ -10,8 +10,9 @@ use crate::{
     layout::{budget::wanted_ms, links::Fabric},
 };
 
-/// Fewer outages are separate faults.
-const LEAST_OUTAGES: usize = 3;
+/// Fewer outages are separate faults. A lower value would call one or two failures flapping, and a higher one
+/// would report a bad link later.
+const MIN_FLAPPING_OUTAGES: usize = 3;
 
 /// How long a tunnel of the host has been down when BFD reports it: three intervals.
 pub(super) fn detection_time(host: &Host) -> Duration {
@@ -45,13 +46,14 @@ impl Inspector<'_> {
         }
     }
 
-    /// `None` unless the host has often been without all of these peers at once.
+    /// The end of a sentence about a flapping path; `None` unless the host has often been without all of
+    /// these peers at once.
     fn describe_outages(&self, network: NetworkId, host: HostId, peers: &[HostId]) -> Option<String> {
         let now = self.view.now;
         let outages = self.view.evidence.interruptions.of_all(network, host, peers, now);
         let unnoticed = detection_time(self.state.hosts().get(&host)?);
         let total: Duration = outages.iter().map(|it| it.ended.since(it.began) + unnoticed).sum();
-        let is_flapping = outages.len() >= LEAST_OUTAGES
+        let is_flapping = outages.len() >= MIN_FLAPPING_OUTAGES
             && total >= timing::FLAPPING_TOTAL
             && now < outages.last()?.ended + timing::FLAPPING_OVER;
         is_flapping.then(|| {

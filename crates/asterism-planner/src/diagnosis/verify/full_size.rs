@@ -12,10 +12,11 @@ use crate::{
     layout::{links::Fabric, participants::Participants},
 };
 
-const WAITING: &str = "packets of full size are being tested";
+const TEST_IN_PROGRESS: &str = "packets of full size are being tested";
 
-/// Why a change is not verified yet. It has `changed` some networks and `hosts`, and `moved` the centers of
-/// others. Paths that can't be measured hold up nothing.
+/// Why a change is not verified yet; `None` if no test of full-size packets holds it up. The change has
+/// `changed` some networks and `hosts`, and `moved` the centers of other networks. Paths that can't be
+/// measured hold up nothing.
 pub fn unproven_mtu(
     state: &NetworkState,
     evidence: &Evidence,
@@ -27,7 +28,7 @@ pub fn unproven_mtu(
     measured.hosts.keys().find(|host| measured.expects(**host))?;
     // A host is often drained because its paths are bad.
     let hosts = Vec::from_iter(hosts.iter().filter_map(|id| members.get(*id)).filter(|it| it.is_eligible()));
-    let mut cases = BTreeMap::new();
+    let mut checks = BTreeMap::new();
     for network in state.networks().values() {
         let (is_changed, is_moved) = (changed.contains(&network.id), moved.contains(&network.id));
         if is_changed || is_moved || hosts.iter().any(|host| network.spans(host)) {
@@ -36,17 +37,18 @@ pub fn unproven_mtu(
                 .map(|host| host.revision)
                 .chain(state.topology(network.id).map(|it| it.revision));
             if revisions.fold(network.revision, u64::max) > measured.revision {
-                return Some(WAITING.into());
+                return Some(TEST_IN_PROGRESS.into());
             }
-            let case = Case { evidence, members: &members, network, is_changed, is_moved, hosts: &hosts };
-            cases.entry((state.owner_id(network.id), network.mtu, is_changed, is_moved)).or_insert(case);
+            let check =
+                MtuCheck { evidence, members: &members, network, is_changed, is_moved, hosts: &hosts };
+            checks.entry((state.owner_id(network.id), network.mtu, is_changed, is_moved)).or_insert(check);
         }
     }
-    cases.values().find_map(Case::unproven)
+    checks.values().find_map(MtuCheck::unproven)
 }
 
-/// One network, which stands for all with the same tunnels and MTU.
-struct Case<'a> {
+/// The check of one network, which stands for all with the same tunnels and MTU.
+struct MtuCheck<'a> {
     evidence: &'a Evidence,
     members: &'a Participants<'a>,
     network: &'a PrivateNetwork,
@@ -55,7 +57,7 @@ struct Case<'a> {
     hosts: &'a [&'a Host],
 }
 
-impl Case<'_> {
+impl MtuCheck<'_> {
     fn unproven(&self) -> Option<String> {
         let fabric = Fabric::of(self.members, self.members.state().tunnel_owner(self.network.id)?)?;
         let mut tunnels =
@@ -76,7 +78,7 @@ impl Case<'_> {
         let is_touched = (self.is_moved || ends.into_iter().any(is_named)) && !pair.iter().any(is_bystander);
         let history = &measured.paths.get(&pair).filter(|_| self.is_changed || is_touched)?.history;
         if !history.drops(network.mtu + tag_size(network)) {
-            return measured.awaits(&pair).then(|| WAITING.into());
+            return measured.awaits(&pair).then(|| TEST_IN_PROGRESS.into());
         }
         let [one, other] = ends.map(|host| state.host_label(host));
         let mut text = format!(

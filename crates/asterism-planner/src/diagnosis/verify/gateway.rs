@@ -13,9 +13,10 @@ impl Inspector<'_> {
     pub(super) fn inspect_gateways(&mut self, fabric: &Fabric<'_>) {
         let (state, scope) = (self.state, self.scope);
         for network in state.members_of(fabric.network().id).filter(|network| scope.contains(network.id)) {
-            let known = self.found.problems.len();
+            let known = self.verification.problems.len();
             self.inspect_gateway(fabric, network);
-            if self.found.problems[known..].iter().all(|problem| problem.severity != Severity::Broken) {
+            if self.verification.problems[known..].iter().all(|problem| problem.severity != Severity::Broken)
+            {
                 self.inspect_announcement(network);
             }
         }
@@ -31,7 +32,7 @@ impl Inspector<'_> {
             self.report_no_gateway(network, pool, gateway);
         }
         for end in &ends {
-            self.inspect_end(network, gateway, end, fabric.topology().root() == Some(end.host));
+            self.inspect_gateway_host(network, gateway, end, fabric.topology().root() == Some(end.host));
         }
         self.inspect_proof(network, gateway, &ends);
         let mut vlans = ends.iter().filter_map(|end| end.vlan.as_ref()?.as_ref().ok());
@@ -40,8 +41,9 @@ impl Inspector<'_> {
         }
     }
 
-    /// The site's switches may send an idle VM's frames to a former root until the VM is announced. That
-    /// takes minutes for a thousand VMs, so changes wait for it only as long as for a tunnel.
+    /// Reports a gateway that is still announcing its VMs. Until then, the site's switches may send an idle
+    /// VM's frames to a former root. A thousand VMs take minutes, so changes wait for this only as long as
+    /// for a tunnel.
     fn inspect_announcement(&mut self, network: &PrivateNetwork) {
         let (state, evidence) = (self.state, self.view.evidence);
         let Some(since) = evidence.unannounced_since.get(&state.owner_id(network.id)) else { return };
@@ -61,7 +63,8 @@ impl Inspector<'_> {
         self.report_with(severity, Kind::Gateway, Place::network(network.id), text, remedy);
     }
 
-    /// The tunnels have no directed keys yet, or the root is in another pool.
+    /// Reports that no host is the gateway: the tunnels have no directed keys yet, or the root is in another
+    /// pool.
     fn report_no_gateway(&mut self, network: &PrivateNetwork, pool: PoolId, gateway: &Gateway) {
         let (name, hosts) = (&network.name, self.targets.members().of_star(network, pool));
         let is_stuck = |found: &&Finding| {
@@ -79,7 +82,14 @@ impl Inspector<'_> {
         self.report(severity, Kind::Gateway, Place::network(network.id), text);
     }
 
-    fn inspect_end(&mut self, network: &PrivateNetwork, gateway: &Gateway, end: &End, is_root: bool) {
+    /// Checks the patch to the VLAN on the root or on its standby.
+    fn inspect_gateway_host(
+        &mut self,
+        network: &PrivateNetwork,
+        gateway: &Gateway,
+        end: &End,
+        is_root: bool,
+    ) {
         let (name, label, place) =
             (&network.name, self.label(end.host), Place::network(network.id).at(end.host));
         let is_used = is_root || end.is_active;
@@ -92,7 +102,7 @@ impl Inspector<'_> {
             None => return,
             _ if !is_used && network.resilience == Resilience::Single => return,
             Some(Err(obstacle)) => (severity, format!("{effect}: {label}: {obstacle}")),
-            Some(Ok(_)) if end.is_ready => return self.inspect_return(network, end, is_root),
+            Some(Ok(_)) if end.is_ready => return self.inspect_vlan_detour(network, end, is_root),
             Some(Ok(_))
                 if self.is_worked_on(end.host)
                     || self.lane(end.host).is_some_and(|it| it.lags_since.is_some()) =>
@@ -109,7 +119,8 @@ impl Inspector<'_> {
         );
     }
 
-    fn inspect_return(&mut self, network: &PrivateNetwork, end: &End, is_root: bool) {
+    /// Reports a standby that sends through the VLAN instead of its tunnel to the root.
+    fn inspect_vlan_detour(&mut self, network: &PrivateNetwork, end: &End, is_root: bool) {
         let Some(view) = self
             .view
             .evidence

@@ -19,12 +19,14 @@ use crate::{
 
 const EFFECT: &str = "without a leader, a VM that only answers can stay unreachable after a center dies, until the next ARP request";
 
-/// Why a host's value is too high.
+/// Why a host's `max-revalidator` is too high.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Cause {
+enum LateLearningCause {
     /// No value is low enough.
     FastDetection,
+    /// An administrator has set the value.
     Administrator,
+    /// The cluster's feature level does not let the leader set the value yet.
     NotFinalized,
     TurnedOff,
     ReadOnly,
@@ -41,7 +43,7 @@ pub fn late_learning_notes<'a>(
     for network in networks {
         by_owner.entry(state.owner_id(network.id)).or_default().push(&network.name);
     }
-    let mut found: BTreeMap<Cause, (BTreeSet<&Name>, BTreeSet<HostId>)> = BTreeMap::new();
+    let mut found: BTreeMap<LateLearningCause, (BTreeSet<&Name>, BTreeSet<HostId>)> = BTreeMap::new();
     for (owner, names) in by_owner {
         let Some(fabric) = targets.fabric(owner) else { continue };
         let Some(failover_ms) = earliest_failover_ms(targets, &fabric) else { continue };
@@ -74,23 +76,29 @@ fn earliest_failover_ms(targets: &Targets<'_>, fabric: &Fabric<'_>) -> Option<u3
     tunnels.map(earliest).min()
 }
 
-/// `None` if the value is low enough, is not known, or is about to be set.
-fn cause(state: &NetworkState, failover_ms: u32, shown: Option<&Revalidator>) -> Option<Cause> {
+/// Why a host may learn after a failover of `failover_ms`; `None` if its `max-revalidator` is low enough, is
+/// not known, or is about to be set.
+fn cause(state: &NetworkState, failover_ms: u32, shown: Option<&Revalidator>) -> Option<LateLearningCause> {
     if failover_ms <= LEAST_MS {
-        return Some(Cause::FastDetection);
+        return Some(LateLearningCause::FastDetection);
     }
     if shown.filter(|it| it.in_force_ms() >= failover_ms)?.value.is_some() {
-        Some(Cause::Administrator)
+        Some(LateLearningCause::Administrator)
     } else if state.level() < FeatureLevel::MAX_REVALIDATOR {
-        Some(Cause::NotFinalized)
+        Some(LateLearningCause::NotFinalized)
     } else if !state.settings().set_max_revalidator {
-        Some(Cause::TurnedOff)
+        Some(LateLearningCause::TurnedOff)
     } else {
-        (state.settings().mode == Mode::ReadOnly).then_some(Cause::ReadOnly)
+        (state.settings().mode == Mode::ReadOnly).then_some(LateLearningCause::ReadOnly)
     }
 }
 
-fn note(state: &NetworkState, cause: Cause, names: BTreeSet<&Name>, hosts: BTreeSet<HostId>) -> [String; 2] {
+fn note(
+    state: &NetworkState,
+    cause: LateLearningCause,
+    names: BTreeSet<&Name>,
+    hosts: BTreeSet<HostId>,
+) -> [String; 2] {
     let network = names.first().filter(|_| names.len() == 1).map_or("NETWORK", |name| name.as_str());
     let names = Listing::from_iter(names);
     let hosts = Listing::from_iter(BTreeSet::from_iter(hosts.into_iter().map(|host| state.host_label(host))));
@@ -101,17 +109,17 @@ fn note(state: &NetworkState, cause: Cause, names: BTreeSet<&Name>, hosts: BTree
         ]
     };
     let [why, remedy] = match cause {
-        Cause::FastDetection => [
+        LateLearningCause::FastDetection => [
             format!("no max-revalidator is low enough for the fast detection of {names}"),
             format!("if that matters, run `asterctl network update {network} --detection normal`"),
         ],
-        Cause::Administrator => [
+        LateLearningCause::Administrator => [
             format!("the max-revalidator in force on {hosts} is too high for {names}"),
             format!("run `ovs-vsctl set Open_vSwitch . other_config:max-revalidator={LEAST_MS}` there"),
         ],
-        Cause::NotFinalized => unset("upgrade finalize"),
-        Cause::TurnedOff => unset("settings --set-max-revalidator on"),
-        Cause::ReadOnly => unset("settings --mode active"),
+        LateLearningCause::NotFinalized => unset("upgrade finalize"),
+        LateLearningCause::TurnedOff => unset("settings --set-max-revalidator on"),
+        LateLearningCause::ReadOnly => unset("settings --mode active"),
     };
     [format!("{why}: {EFFECT}"), remedy]
 }

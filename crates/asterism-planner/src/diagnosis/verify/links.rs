@@ -10,10 +10,10 @@ use crate::{
 
 /// What one end of a tunnel reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum End {
+enum TunnelEndState {
     Up,
-    /// BFD has never been up, and the port is there since then, or is about to be.
-    Coming(Tick),
+    /// BFD has never been up. The port has existed, or has been wanted, since this time.
+    ComingUp(Tick),
     Down,
     /// There is no port.
     Missing,
@@ -21,30 +21,30 @@ enum End {
 
 /// The combined state of both ends of a tunnel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Link {
+enum TunnelState {
     Up,
     ComingUp,
-    /// The end whose BFD is down, and the other one.
+    /// The host whose BFD is down, and its peer.
     Down(HostId, HostId),
     /// An end does not answer; this is reported for the host.
-    Unseen,
+    Unknown,
 }
 
 impl Inspector<'_> {
     pub(super) fn inspect_uplinks(&mut self, network: &PrivateNetwork, host: HostId, uplinks: &[HostId]) {
-        self.found.links += uplinks.len();
+        self.verification.links += uplinks.len();
         let evidence = self.view.evidence;
         let is_blocked =
             evidence.hosts.get(&host).is_some_and(|seen| seen.blocked_networks.contains_key(&network.id));
         if uplinks.is_empty() || !evidence.answers(host) || is_blocked {
             return;
         }
-        let links: Vec<(HostId, Link)> =
-            uplinks.iter().map(|uplink| (*uplink, self.link(network, host, *uplink))).collect();
+        let links: Vec<(HostId, TunnelState)> =
+            uplinks.iter().map(|uplink| (*uplink, self.tunnel_state(network, host, *uplink))).collect();
         let place = Place::network(network.id).at(host);
         let label = self.label(host);
-        let may_carry = |(uplink, link): &(HostId, Link)| {
-            *link == Link::ComingUp || self.end(network, host, *uplink) == End::Up
+        let may_carry = |(uplink, link): &(HostId, TunnelState)| {
+            *link == TunnelState::ComingUp || self.end_state(network, host, *uplink) == TunnelEndState::Up
         };
         let view = evidence.view(network.id, host);
         let has_vlan = view.and_then(View::patch_port).is_some();
@@ -69,9 +69,9 @@ impl Inspector<'_> {
         }
         for (uplink, link) in links {
             match link {
-                Link::Up | Link::Unseen => {}
-                Link::ComingUp => self.report_coming_up(network, host, uplink),
-                Link::Down(end, other) => {
+                TunnelState::Up | TunnelState::Unknown => {}
+                TunnelState::ComingUp => self.report_coming_up(network, host, uplink),
+                TunnelState::Down(end, other) => {
                     let severity = if is_cut_off { Severity::Broken } else { Severity::Degraded };
                     let (near, far) = (self.label(end), self.label(other));
                     let text = format!(
@@ -85,14 +85,15 @@ impl Inspector<'_> {
         }
     }
 
-    /// A direct tunnel has no alternative. It is not in use yet while a future mesh is probed.
+    /// Checks a tunnel of a mesh, which has no alternative. The tunnel is not in use yet while a future mesh
+    /// is probed.
     pub(super) fn inspect_direct_link(
         &mut self,
         network: &PrivateNetwork,
         [host, peer]: [HostId; 2],
         is_in_use: bool,
     ) {
-        self.found.links += 1;
+        self.verification.links += 1;
         // A failed host is reported once, not for each of its peers.
         let works = |host: HostId| {
             let seen = self.view.evidence.hosts.get(&host).filter(|seen| seen.answers());
@@ -102,10 +103,10 @@ impl Inspector<'_> {
         if !works(host) || !works(peer) {
             return;
         }
-        match self.link(network, host, peer) {
-            Link::Up | Link::Unseen => {}
-            Link::ComingUp => self.report_coming_up(network, host, peer),
-            Link::Down(..) => {
+        match self.tunnel_state(network, host, peer) {
+            TunnelState::Up | TunnelState::Unknown => {}
+            TunnelState::ComingUp => self.report_coming_up(network, host, peer),
+            TunnelState::Down(..) => {
                 let (name, one, other) = (self.checked.label(network), self.label(host), self.label(peer));
                 let (severity, effect) = match is_in_use {
                     true => (Severity::Broken, "their VMs can't reach each other"),
@@ -130,37 +131,42 @@ impl Inspector<'_> {
         self.report(Severity::ComingUp, Kind::ComingUp, place, text);
     }
 
-    fn link(&self, network: &PrivateNetwork, host: HostId, uplink: HostId) -> Link {
+    fn tunnel_state(&self, network: &PrivateNetwork, host: HostId, uplink: HostId) -> TunnelState {
         if !self.view.evidence.answers(uplink) {
-            return Link::Unseen;
+            return TunnelState::Unknown;
         }
-        let ends = (self.end(network, host, uplink), self.end(network, uplink, host));
+        let ends = (self.end_state(network, host, uplink), self.end_state(network, uplink, host));
         let made = match ends {
-            (End::Up, End::Up) => return Link::Up,
-            (End::Coming(made), End::Coming(later)) => Some(made.max(later)),
+            (TunnelEndState::Up, TunnelEndState::Up) => return TunnelState::Up,
+            (TunnelEndState::ComingUp(made), TunnelEndState::ComingUp(later)) => Some(made.max(later)),
             // If one end re-created the tunnel, the other end has lost its BFD session.
-            (End::Coming(made), End::Up | End::Down) | (End::Up | End::Down, End::Coming(made)) => Some(made),
-            (End::Missing, _) | (_, End::Missing) => None,
-            (End::Down, End::Up | End::Down) | (End::Up, End::Down) => None,
+            (TunnelEndState::ComingUp(made), TunnelEndState::Up | TunnelEndState::Down)
+            | (TunnelEndState::Up | TunnelEndState::Down, TunnelEndState::ComingUp(made)) => Some(made),
+            (TunnelEndState::Missing, _) | (_, TunnelEndState::Missing) => None,
+            (TunnelEndState::Down, TunnelEndState::Up | TunnelEndState::Down)
+            | (TunnelEndState::Up, TunnelEndState::Down) => None,
         };
         match made.filter(|_| self.may_come_up(host) && self.may_come_up(uplink)) {
-            Some(made) if made + self.view.timeouts.come_up > self.view.now => Link::ComingUp,
-            Some(_) | None if ends.0 == End::Up => Link::Down(uplink, host),
-            Some(_) | None => Link::Down(host, uplink),
+            Some(made) if made + self.view.timeouts.come_up > self.view.now => TunnelState::ComingUp,
+            Some(_) | None if ends.0 == TunnelEndState::Up => TunnelState::Down(uplink, host),
+            Some(_) | None => TunnelState::Down(host, uplink),
         }
     }
 
-    fn end(&self, network: &PrivateNetwork, host: HostId, peer: HostId) -> End {
+    fn end_state(&self, network: &PrivateNetwork, host: HostId, peer: HostId) -> TunnelEndState {
         match self.view.evidence.view(network.id, host).and_then(|view| view.evidence(peer)) {
-            Some(tunnel) if tunnel.lives() => End::Up,
-            Some(tunnel) if tunnel.is_down() => End::Down,
-            Some(tunnel) => End::Coming(tunnel.since),
-            None => self.is_to_be_made_since(network, host).map_or(End::Missing, End::Coming),
+            Some(tunnel) if tunnel.lives() => TunnelEndState::Up,
+            Some(tunnel) if tunnel.is_down() => TunnelEndState::Down,
+            Some(tunnel) => TunnelEndState::ComingUp(tunnel.since),
+            None => self
+                .port_wanted_since(network, host)
+                .map_or(TunnelEndState::Missing, TunnelEndState::ComingUp),
         }
     }
 
-    /// A dead host's last report remains until its session ends, but tunnels to it don't come up. A newly
-    /// added host is doubtful too, since its tunnels are down.
+    /// Whether new tunnels to a host can be expected to come up. A dead host's last report remains until its
+    /// session ends, but tunnels to it don't come up. A newly added host is doubtful too, since its tunnels
+    /// are down, so a recent session also counts.
     fn may_come_up(&self, host: HostId) -> bool {
         let came =
             self.session_since(host).is_some_and(|since| since + self.view.timeouts.come_up > self.view.now);
@@ -174,9 +180,9 @@ impl Inspector<'_> {
         }
     }
 
-    /// Since when a host wants a port that it does not have: since the network's choices changed, the host
-    /// came, or it had its turn.
-    fn is_to_be_made_since(&self, network: &PrivateNetwork, host: HostId) -> Option<Tick> {
+    /// Since when a host should have a port that it lacks: the latest of the network's last change, the start
+    /// of the host's session, and the host's turn to be written. `None` if the leader is not about to add it.
+    fn port_wanted_since(&self, network: &PrivateNetwork, host: HostId) -> Option<Tick> {
         let evidence = self.view.evidence;
         let is_wanted = evidence.unsettled.get(&host).is_some_and(|scope| scope.contains(network.id));
         let admitted = self.lane(host)?.admitted_at.unwrap_or(self.view.now);

@@ -1,8 +1,9 @@
 //! Checks whether the hosts have what the state wants, and whether it works. Pure: from the state and the
 //! leader's view.
 //!
-//! It considers all evidence together. A host that does not answer is broken only if no peer's BFD reports it
-//! as up. Rows that differ are drift only if no change is in progress. A new tunnel is coming up, not down.
+//! The checks consider all evidence together. A host that does not answer is broken only if no peer's BFD
+//! reports it as up. Rows that differ are drift only if no change is in progress. A new tunnel is coming up,
+//! not down.
 
 use std::{
     cell::OnceCell,
@@ -34,7 +35,7 @@ use crate::{
 };
 
 pub use asterism_model::problem::Kind;
-use checked::Checked;
+use checked::CheckedNetworks;
 use flapping::detection_time;
 pub use full_size::unproven_mtu;
 pub use late_learning::late_learning_notes;
@@ -43,15 +44,15 @@ pub use problem::{Place, Problem, Severity, Verification};
 pub use shared::{exposing_ports, guest_tags_note, is_detached};
 pub use slowed::slowed_failover;
 
-/// The leader's view, and its time.
+/// What the leader knows about the hosts at one moment.
 #[derive(Clone, Copy)]
 pub struct View<'a> {
     pub evidence: &'a Evidence,
     pub timeouts: &'a HealthTimeouts,
     pub now: Tick,
-    /// Ordered by host id.
+    /// The reconciler's status of each host, ordered by host id.
     pub lanes: &'a [LaneStatus],
-    /// From the last plan.
+    /// What the last plan did not do, and why.
     pub findings: &'a [Finding],
 }
 
@@ -73,7 +74,7 @@ pub fn verify(state: &NetworkState, view: View<'_>, only: Option<NetworkId>) -> 
 fn verify_within(state: &NetworkState, view: View<'_>, scope: &Scope) -> Verification {
     let targets = Targets::of(state);
     let verdicts = judge(state, view.evidence, view.timeouts, view.now);
-    let checked = Checked::of(state, scope);
+    let checked = CheckedNetworks::of(state, scope);
     let owners = &checked.owners;
     let mut inspector = Inspector {
         state,
@@ -83,12 +84,12 @@ fn verify_within(state: &NetworkState, view: View<'_>, scope: &Scope) -> Verific
         scope: &checked.scope,
         checked: &checked,
         reached: OnceCell::new(),
-        found: Verification::default(),
+        verification: Verification::default(),
     };
-    inspector.found.networks = checked.networks.len();
+    inspector.verification.networks = checked.networks.len();
     let members = owners.iter().flat_map(|owner| targets.members().of_network(owner));
     for host in BTreeMap::from_iter(members.map(|host| (host.id, host))).into_values() {
-        inspector.found.hosts += 1;
+        inspector.verification.hosts += 1;
         inspector.inspect_host(host);
     }
     for network in owners {
@@ -101,22 +102,23 @@ fn verify_within(state: &NetworkState, view: View<'_>, scope: &Scope) -> Verific
     inspector.inspect_openings();
     inspector.inspect_stranded();
     inspector.inspect_pools(owners);
-    inspector.found.problems.iter_mut().for_each(|problem| checked.resolve(problem));
+    inspector.verification.problems.iter_mut().for_each(|problem| checked.resolve(problem));
     inspector.inspect_paths();
-    inspector.found.problems.sort();
-    inspector.found
+    inspector.verification.problems.sort();
+    inspector.verification
 }
 
+/// One verification in progress. The other files of this folder add its `inspect_*` methods.
 struct Inspector<'a> {
     verdicts: &'a Verdicts,
     state: &'a NetworkState,
     view: View<'a>,
     targets: &'a Targets<'a>,
     scope: &'a Scope,
-    checked: &'a Checked<'a>,
+    checked: &'a CheckedNetworks<'a>,
     /// See [`Evidence::reached`].
     reached: OnceCell<BTreeSet<HostId>>,
-    found: Verification,
+    verification: Verification,
 }
 
 impl Inspector<'_> {
@@ -125,18 +127,18 @@ impl Inspector<'_> {
     }
 
     fn report_with(&mut self, severity: Severity, kind: Kind, place: Place, text: String, remedy: String) {
-        self.found.problems.push(place.problem(severity, kind, text, remedy));
+        self.verification.problems.push(place.problem(severity, kind, text, remedy));
     }
 
-    /// For a problem that does more harm than its severity implies.
+    /// Reports a problem that does more harm than its severity implies.
     fn report_harmful(&mut self, harm: Harm, problem: Problem) {
-        self.found.problems.push(Problem { harm, ..problem });
+        self.verification.problems.push(Problem { harm, ..problem });
     }
 
     /// Reports one problem for all of these networks, if there are any.
     fn report_for(&mut self, networks: &[NetworkId], problem: Problem) {
         if let [first, others @ ..] = networks {
-            self.found.problems.push(Problem {
+            self.verification.problems.push(Problem {
                 network: Some(*first),
                 shared_with: others.into(),
                 ..problem
@@ -184,7 +186,8 @@ impl Inspector<'_> {
         self.inspect_rows(id, &label);
     }
 
-    /// The database also answers when the switch has stopped.
+    /// Reports an `ovs-vswitchd` that does not apply its rows. The database also answers when the switch has
+    /// stopped.
     fn inspect_switch(&mut self, id: HostId, label: &str) {
         let lags_since = self.lane(id).and_then(|lane| lane.lags_since);
         if lags_since.is_some_and(|since| since + self.view.timeouts.come_up <= self.view.now) {
@@ -195,7 +198,7 @@ impl Inspector<'_> {
         }
     }
 
-    /// Only a note, since such hosts work within their limits.
+    /// Reports an old Open vSwitch. This is only a note, since such hosts work within their limits.
     fn inspect_version(&mut self, id: HostId, label: &str) {
         let version = self.view.evidence.pictures.get(&id).and_then(|picture| picture.ovs_version.as_ref());
         let Some(version) = version else { return };
@@ -217,6 +220,7 @@ impl Inspector<'_> {
         }
     }
 
+    /// Reports why the leader can't write to a host, or can't set up some networks there.
     fn inspect_obstacles(&mut self, id: HostId, label: &str) {
         let Some(seen) = self.view.evidence.hosts.get(&id).cloned() else { return };
         if let Some(why) = &seen.blocked {
@@ -250,6 +254,7 @@ impl Inspector<'_> {
         }
     }
 
+    /// Reports the rows of a host that differ from its target.
     fn inspect_rows(&mut self, id: HostId, label: &str) {
         let Some(picture) = self.view.evidence.pictures.get(&id).cloned() else { return };
         let mut target = self.targets.part(id, self.checked.with_bridges(id));
@@ -274,7 +279,7 @@ impl Inspector<'_> {
         }
     }
 
-    /// The conflicts of the host's lane that concern the checked networks and block none of them.
+    /// Reports the conflicts of the host's lane that concern the checked networks and block none of them.
     fn inspect_conflicts(&mut self, id: HostId, label: &str, in_scope: &BTreeSet<Conflict>) {
         let Some(lane) = self.lane(id) else { return };
         let mut conflicts = lane.conflicts.clone();
@@ -289,7 +294,7 @@ impl Inspector<'_> {
         }
     }
 
-    /// Whether a change for the difference is in progress.
+    /// Whether the leader is working on the host, so that rows which differ from the target are no drift.
     fn is_worked_on(&self, host: HostId) -> bool {
         let is_left = self.lane(host).is_some_and(|lane| {
             let is_done = matches!(lane.phase, Phase::Ready { .. }) && lane.settled_at.is_some();
@@ -298,7 +303,8 @@ impl Inspector<'_> {
         !is_left && self.state.settings().mode == Mode::Active
     }
 
-    /// The severity of a missing bridge that the host's pool has to create; `None` if this is not the case.
+    /// The severity of a missing bridge that the host's pool has to create; `None` if the host waits for no
+    /// such bridge.
     fn pool_delay(&self, host: HostId, network: NetworkId) -> Option<Severity> {
         let lane = self.lane(host)?;
         let since = lane.pool_service.awaited_since(*lane.awaits_pool.get(&network)?);

@@ -11,9 +11,9 @@ use crate::{
     layout::links::Fabric,
 };
 
-/// What a problem is about.
+/// The part that is blamed for lost test packets.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Subject {
+enum FaultLocation {
     SickHost(End),
     Saturated(HostId),
     Link([PoolId; 2]),
@@ -21,11 +21,12 @@ enum Subject {
     Path { hosts: [HostId; 2], has_witnesses: bool },
 }
 
-/// A fault as its subject sees it, and when it was last measured.
-type Finding = (Subject, Fault, Tick);
+/// A fault, with its directions as seen from its location, and when it was last measured.
+type LocatedFault = (FaultLocation, Fault, Tick);
 
 impl Inspector<'_> {
-    /// Its problems name networks, never trunks.
+    /// Reports the faults on the paths that the checked networks use. These problems name networks, never
+    /// trunks.
     pub(super) fn inspect_paths(&mut self) {
         let (evidence, targets) = (self.view.evidence, self.targets);
         if evidence.measured.hosts.is_empty() {
@@ -33,7 +34,7 @@ impl Inspector<'_> {
         }
         let (mut used, mut areas) = (BTreeMap::new(), BTreeSet::new());
         for fabric in self.checked.owners.iter().filter_map(|owner| Fabric::of(targets.members(), owner)) {
-            let mut findings: BTreeMap<Subject, (Fault, Tick)> = BTreeMap::new();
+            let mut findings: BTreeMap<FaultLocation, (Fault, Tick)> = BTreeMap::new();
             for hosts in tunnel_pairs(&fabric).filter(|hosts| hosts.iter().all(|it| evidence.answers(*it))) {
                 let pair = pair_of(self.state, fabric.network(), hosts);
                 let Some((pair, path)) = pair.and_then(|it| evidence.measured.paths.get_key_value(&it))
@@ -43,29 +44,34 @@ impl Inspector<'_> {
                 used.insert(*pair, path);
                 for end in pair {
                     let sickness = evidence.measured.sick.get(end);
-                    findings.extend(sickness.map(|it| (Subject::SickHost(*end), (it.fault, it.measured_at))));
+                    findings.extend(
+                        sickness.map(|it| (FaultLocation::SickHost(*end), (it.fault, it.measured_at))),
+                    );
                 }
-                if let Some((subject, fault, at)) = self.examine_path(hosts, path) {
+                if let Some((location, fault, at)) = self.examine_path(hosts, path) {
                     findings
-                        .entry(subject)
+                        .entry(location)
                         .and_modify(|it| *it = (it.0.merge(fault), it.1.max(at)))
                         .or_insert((fault, at));
                 }
             }
-            for (subject, (fault, at)) in findings {
-                let problem = self.path_problem(fabric.network(), (subject, fault, at));
-                self.found.problems.extend(problem.filter(|it| it.host.is_some() || areas.insert(subject)));
+            for (location, (fault, at)) in findings {
+                let problem = self.path_problem(fabric.network(), (location, fault, at));
+                self.verification
+                    .problems
+                    .extend(problem.filter(|it| it.host.is_some() || areas.insert(location)));
             }
         }
         let times = used.values().filter_map(|path| path.history.measured_at());
-        self.found.measured_paths = times.clone().count();
-        self.found.oldest_measurement = times.min().map(|at| self.view.now.since(at));
+        self.verification.measured_paths = times.clone().count();
+        self.verification.oldest_measurement = times.min().map(|at| self.view.now.since(at));
         self.inspect_unmeasured(&used);
         self.inspect_open_alarms();
     }
 
-    /// A fault that no sick host explains. It waits while the comparison may still find one.
-    fn examine_path(&self, hosts: [HostId; 2], path: &MeasuredPath) -> Option<Finding> {
+    /// The fault of a path that no sick host explains. `None` also while a comparison with other paths may
+    /// still find such a host.
+    fn examine_path(&self, hosts: [HostId; 2], path: &MeasuredPath) -> Option<LocatedFault> {
         let (history, [first, second]) = (&path.history, [hosts[0].min(hosts[1]), hosts[0].max(hosts[1])]);
         let (has_lasted, at) =
             (history.troubled_since()? + timing::BLAME <= self.view.now, history.measured_at()?);
@@ -75,28 +81,29 @@ impl Inspector<'_> {
                 .into_iter()
                 .max_by_key(|host| self.view.evidence.measured.saturated_at(*host).is_some())?;
             let fault = Fault::Loss(history.congestion().filter(|_| has_lasted)?);
-            return Some((Subject::Saturated(busy), fault.seen_from(busy == first), at));
+            return Some((FaultLocation::Saturated(busy), fault.seen_from(busy == first), at));
         };
-        let (subject, viewer) = match path.culprit? {
+        let (location, viewer) = match path.culprit? {
             Culprit::Link(link) if self.state.pool_of(first) == Some(link.pools()[0]) => {
-                (Subject::Link(link.pools()), first)
+                (FaultLocation::Link(link.pools()), first)
             }
-            Culprit::Link(link) => (Subject::Link(link.pools()), second),
-            Culprit::Pool(pool) => (Subject::Pool(pool), first),
+            Culprit::Link(link) => (FaultLocation::Link(link.pools()), second),
+            Culprit::Pool(pool) => (FaultLocation::Pool(pool), first),
             culprit @ (Culprit::Path | Culprit::Unknown) => {
-                (Subject::Path { hosts, has_witnesses: culprit == Culprit::Path }, hosts[0])
+                (FaultLocation::Path { hosts, has_witnesses: culprit == Culprit::Path }, hosts[0])
             }
         };
         let is_settled = has_lasted || matches!(fault, Fault::Limit { .. }) && !history.has_new_limit();
-        is_settled.then(|| (subject, fault.seen_from(viewer == first), at))
+        is_settled.then(|| (location, fault.seen_from(viewer == first), at))
     }
 
-    /// `None` if the checked networks don't suffer from it, or a limit is not exact yet.
-    fn path_problem(&self, owner: &PrivateNetwork, (subject, fault, at): Finding) -> Option<Problem> {
+    /// The problem for a fault. `None` if the checked networks don't suffer from it, or a size limit is not
+    /// exact yet.
+    fn path_problem(&self, owner: &PrivateNetwork, (location, fault, at): LocatedFault) -> Option<Problem> {
         let members = self.checked.networks.iter().filter(|it| it.trunk.unwrap_or(it.id) == owner.id);
         let mut affected = members.filter(|it| fault.affects(it.mtu + tag_size(it)));
         let network = affected.next()?;
-        let Wording { name, directions: [there, back], parts } = self.wording(subject);
+        let FaultWording { name, directions: [there, back], parts } = self.wording(location);
         let (what, remedy) = match fault {
             Fault::Loss([sent, received]) => (
                 format!("loses {sent} of the packets {there}, and {received} {back}"),
@@ -128,14 +135,14 @@ impl Inspector<'_> {
             shared_with: affected.clone().map(|it| it.id).collect(),
             ..of_area.clone()
         };
-        Some(match subject {
-            Subject::SickHost(end) => Problem { kind: Kind::SickHost, ..at_host(end.host) },
-            Subject::Saturated(host) => {
+        Some(match location {
+            FaultLocation::SickHost(end) => Problem { kind: Kind::SickHost, ..at_host(end.host) },
+            FaultLocation::Saturated(host) => {
                 Problem { kind: Kind::Saturated, harm: Harm::Risk, remedy: String::new(), ..at_host(host) }
             }
-            Subject::Link(pools) => Problem { kind: Kind::LossyLink, pools: pools.into(), ..of_area },
-            Subject::Pool(pool) => Problem { pools: vec![pool], ..of_area },
-            Subject::Path { hosts: [host, peer], has_witnesses } => {
+            FaultLocation::Link(pools) => Problem { kind: Kind::LossyLink, pools: pools.into(), ..of_area },
+            FaultLocation::Pool(pool) => Problem { pools: vec![pool], ..of_area },
+            FaultLocation::Path { hosts: [host, peer], has_witnesses } => {
                 let is_spare = self
                     .view
                     .evidence
@@ -156,37 +163,37 @@ impl Inspector<'_> {
         })
     }
 
-    fn wording(&self, subject: Subject) -> Wording {
+    fn wording(&self, location: FaultLocation) -> FaultWording {
         let (of_host, both_ways) =
             (["that it sends", "of those to it"], ["in one direction", "in the other"]);
         let pool = |pool| self.state.pool_label(pool);
-        let (name, directions, parts) = match subject {
-            Subject::SickHost(End { host, address, .. }) => (
+        let (name, directions, parts) = match location {
+            FaultLocation::SickHost(End { host, address, .. }) => (
                 format!("{}: it", self.label(host)),
                 of_host,
                 format!("the NIC and the switch port of {address}"),
             ),
-            Subject::Saturated(host) => {
+            FaultLocation::Saturated(host) => {
                 (format!("{}: it is saturated, and", self.label(host)), of_host, String::new())
             }
-            Subject::Link([one, other]) => (
+            FaultLocation::Link([one, other]) => (
                 format!("the link between pools {} and {}", pool(one), pool(other)),
                 ["from the first", "from the second"],
                 "the routers and links between them".into(),
             ),
-            Subject::Pool(all) => {
+            FaultLocation::Pool(all) => {
                 (format!("pool {}: each path between its hosts", pool(all)), both_ways, "its switches".into())
             }
-            Subject::Path { hosts: [host, peer], has_witnesses } => (
+            FaultLocation::Path { hosts: [host, peer], has_witnesses } => (
                 format!("{}: its path to {}", self.label(host), self.label(peer)),
                 of_host,
                 format!("{}the switches between them", if has_witnesses { "" } else { "both NICs and " }),
             ),
         };
-        Wording { name, directions, parts }
+        FaultWording { name, directions, parts }
     }
 
-    /// One note for all hosts.
+    /// Reports the hosts whose paths can't be measured, in one note for all.
     fn inspect_unmeasured(&mut self, used: &BTreeMap<Pair, &MeasuredPath>) {
         let (evidence, mut reasons) = (self.view.evidence, BTreeMap::new());
         let has_lasted = |since: Tick| since + timing::PATH_PROOF <= self.view.now;
@@ -220,11 +227,12 @@ impl Inspector<'_> {
         self.report_with(Severity::Note, Kind::NotMeasured, Place::default(), text, remedy);
     }
 
-    /// A new leader has no results yet, and must not call a fault mended that the last one has found.
+    /// Reports that a new leader is still measuring. It has no results yet, and must not call a fault mended
+    /// that the last leader has found.
     fn inspect_open_alarms(&mut self) {
         let is_found = |it: &Problem| it.kind.is_measured() && it.severity == Severity::Degraded;
         if Some(self.view.now) < self.view.evidence.measured.inherits_faults_until
-            && !self.found.problems.iter().any(is_found)
+            && !self.verification.problems.iter().any(is_found)
         {
             let text =
                 "the last leader found paths that lose packets, and this one is still measuring".into();
@@ -239,10 +247,11 @@ impl Inspector<'_> {
     }
 }
 
-struct Wording {
+/// The parts of a message that depend on the location of a fault.
+struct FaultWording {
     /// The beginning of the sentence.
     name: String,
     directions: [&'static str; 2],
-    /// Where to look.
+    /// The equipment that the operator should check.
     parts: String,
 }

@@ -64,8 +64,8 @@ pub fn pending(
     found
 }
 
-/// BFD proves that a switch runs a network's own tunnels. For a link or a firewall, only the switch's
-/// acknowledgement does.
+/// One problem for each host whose switch has yet to apply a trunk link or a firewall of these networks. BFD
+/// proves that a switch runs a network's own tunnels. For these rows, only the switch's acknowledgement does.
 fn unapplied(state: &NetworkState, view: View<'_>, networks: &BTreeSet<NetworkId>) -> Vec<Problem> {
     let is_linked = |picture: &Picture| {
         networks.iter().any(|it| picture.trunk_links.contains_key(it) || picture.firewalls.contains_key(it))

@@ -7,7 +7,8 @@ use asterism_model::{HostId, PoolId, PoolLink, PrivateNetwork, problem::Harm};
 use super::{Inspector, Kind, Place, Problem, Severity};
 
 impl Inspector<'_> {
-    /// Runs last, since it marks the problems that follow from these causes.
+    /// Reports unreachable pools and failed links between pools. It marks the problems that follow from these
+    /// causes, so it must run after the checks of hosts and tunnels.
     pub(super) fn inspect_pools(&mut self, networks: &[&PrivateNetwork]) {
         let is_used =
             |pools: &[PoolId]| networks.iter().any(|it| pools.iter().all(|pool| it.pools.contains_key(pool)));
@@ -17,7 +18,7 @@ impl Inspector<'_> {
         let mut causes = Vec::from_iter(unreachable.filter_map(|pool| self.unreachable(*pool)));
         causes.extend(apart.map(|link| self.apart(*link)));
         let known = BTreeSet::from_iter(causes.iter().map(|cause| cause.pools.clone()));
-        let mut problems = std::mem::take(&mut self.found.problems);
+        let mut problems = std::mem::take(&mut self.verification.problems);
         for problem in problems.iter_mut().take_while(|_| !known.is_empty()) {
             problem.pools =
                 self.possible_causes(problem).into_iter().find(|it| known.contains(it)).unwrap_or_default();
@@ -38,10 +39,10 @@ impl Inspector<'_> {
             let lossy = problem(Severity::Note, Kind::LossyLink, &link.pools(), text);
             problems.push(Problem { harm: Harm::Risk, ..lossy });
         }
-        self.found.problems = problems;
+        self.verification.problems = problems;
     }
 
-    /// `None` until the leader has tried each host.
+    /// The problem of an unreachable pool; `None` until the leader has tried each of its hosts.
     fn unreachable(&self, pool: PoolId) -> Option<Problem> {
         let lanes = self.state.hosts_of(pool).filter(|host| host.is_participant());
         let lanes: Option<Vec<_>> =

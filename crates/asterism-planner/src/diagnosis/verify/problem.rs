@@ -7,17 +7,20 @@ use asterism_model::{
     problem::{Harm, Kind},
 };
 
-/// The findings, worst first.
+/// The problems that [`verify`](super::verify()) has found, and how much it has checked.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Verification {
+    /// Worst first.
     pub problems: Vec<Problem>,
+    /// The number of checked networks.
     pub networks: usize,
     /// The number of hosts in the checked networks.
     pub hosts: usize,
     /// The number of pairs of hosts with a tunnel in a network. Shared tunnels count once.
     pub links: usize,
-    /// The paths of these links that have a result of test packets, and the age of the oldest.
+    /// The number of paths under these links that have a result of test packets.
     pub measured_paths: usize,
+    /// The age of the oldest result of test packets.
     pub oldest_measurement: Option<Duration>,
 }
 
@@ -32,55 +35,61 @@ impl Verification {
     }
 }
 
-/// One finding.
+/// One thing that is wrong or worth a note. Problems are ordered by their fields, so the worst comes first.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Problem {
     pub severity: Severity,
-    /// `None` if it concerns the whole host.
+    /// `None` if the problem concerns the whole host.
     pub network: Option<NetworkId>,
     /// The other checked networks that have this problem, since they share tunnels with `network`.
     pub shared_with: Arc<[NetworkId]>,
-    /// `None` if it concerns a whole pool or network.
+    /// `None` if the problem concerns a whole pool or network.
     pub host: Option<HostId>,
     /// The other end of a link.
     pub peer: Option<HostId>,
     pub kind: Kind,
-    /// `None` unless it concerns a whole pool.
+    /// `None` unless the problem concerns a whole pool.
     pub pool: Option<PoolId>,
     /// One sentence for the operator.
     pub text: String,
     /// What to do, if the kind alone does not say it; else empty.
     pub remedy: String,
-    /// The VM ports on `host` that it is limited to; empty if it concerns all.
+    /// The VM ports on `host` that the problem is limited to; empty if it concerns all.
     pub ports: Vec<String>,
     /// The unreachable pool, or the two pools of a link, that this problem is about or follows from.
     pub pools: Vec<PoolId>,
-    /// Whether it spares the frames that `host` forwards between shared tunnels.
+    /// Whether the problem is limited to `host`'s own VMs, and spares the frames that `host` forwards between
+    /// shared tunnels.
     pub is_local: bool,
-    /// What it would do to the VMs that depend on its place. [`crate::harm`] looks whether there are any.
+    /// What the problem would do to the VMs that depend on the faulty part. [`crate::harm`] checks whether
+    /// there are any.
     pub harm: Harm,
 }
 
 impl Problem {
-    /// None if it concerns a whole host. Never a trunk.
+    /// The networks that have the problem; none if it concerns a whole host. A trunk is never among them.
     pub fn networks(&self) -> impl Iterator<Item = NetworkId> {
         self.network.into_iter().chain(self.shared_with.iter().copied())
     }
 }
 
+/// The condition of the faulty part, worst first. The effect on VMs is a separate scale, [`Problem::harm`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
     /// Frames are lost, or it is unknown whether they arrive.
     Broken,
-    /// Frames arrive, but the next failure costs more than it should.
+    /// The network works, but not as it should. Redundancy is missing, rows can't be corrected, or some
+    /// traffic is lost, as on a sick host or a blocked port. [`Problem::harm`] tells a risk from a loss.
     Degraded,
     /// Frames may not arrive yet. Soon this is resolved, or becomes degraded or broken.
     ComingUp,
-    /// For information; no problem.
+    /// For information: the verification passes. VMs may still be harmed, as on a host that is left out of a
+    /// network.
     Note,
 }
 
-/// The subject of a finding.
+/// Where a problem is: any combination of a network, a pool, a host and the other end of its link. The
+/// default is the whole cluster.
 #[derive(Clone, Copy, Default)]
 pub struct Place {
     pub network: Option<NetworkId>,
@@ -90,6 +99,7 @@ pub struct Place {
 }
 
 impl Place {
+    /// A problem at this place, with the harm that its severity implies.
     pub fn problem(self, severity: Severity, kind: Kind, text: String, remedy: String) -> Problem {
         let Self { network, pool, host, peer } = self;
         Problem {

@@ -14,6 +14,7 @@ use crate::{
 };
 
 impl Inspector<'_> {
+    /// Reports removed gateways and tunnels that a host may still have; see [`crate::unseen`].
     pub(super) fn inspect_openings(&mut self) {
         let (state, scope) = (self.state, self.scope);
         let is_checked =
@@ -30,7 +31,7 @@ impl Inspector<'_> {
         }
     }
 
-    /// Whether the leader is about to remove the rows, or the switch to apply that.
+    /// Whether the leader is about to remove the rows of an opening, or the switch is about to apply that.
     fn is_closing(&self, host: HostId, opening: &Opening) -> bool {
         let Some(lane) = self.lane(host).filter(|lane| lane.evidence.answers()) else { return false };
         let is_working = match lane.lags_since {
@@ -42,7 +43,8 @@ impl Inspector<'_> {
             && !matches!(lane.phase, Phase::Blocked { .. } | Phase::BackingOff { .. })
     }
 
-    /// They are outside of each network, so only a verification of everything has them.
+    /// Reports VMs that a removal has disconnected. Such VMs are outside of each network, so only a
+    /// verification of everything reports them.
     pub(super) fn inspect_stranded(&mut self) {
         if *self.scope != Scope::All {
             return;
@@ -65,7 +67,8 @@ impl Inspector<'_> {
                 && self.plain_ports(host).any(|port| port.network == *network))
     }
 
-    /// An XCP-ng pool has its own alarm, with halted VMs too. A blocked host may have another cluster's VMs.
+    /// The VM ports of a host that is neither in an XCP-ng pool nor blocked. An XCP-ng pool has its own
+    /// alarm, with halted VMs too. A blocked host may have another cluster's VMs.
     fn plain_ports(&self, host: HostId) -> impl Iterator<Item = VmPort<'_>> {
         let is_plain = self.state.hosts().get(&host).is_some_and(|it| it.xapi.is_none());
         self.lane(host).filter(|lane| is_plain && lane.evidence.blocked.is_none()).into_iter().flat_map(ports)

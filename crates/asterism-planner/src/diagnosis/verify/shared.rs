@@ -9,11 +9,11 @@ use asterism_model::{
 
 use super::{
     Inspector, Kind, Place, Problem, Severity,
-    traffic::{move_port, named},
+    traffic::{move_port_remedy, name_ports},
 };
 use crate::{evidence::Evidence, reconciler::Phase};
 
-const ALLOW_TAGS: &str = "if VMs need that, run `ovs-vsctl set Open_vSwitch . other_config:vlan-limit=2` and \
+const ALLOW_TAGS_REMEDY: &str = "if VMs need that, run `ovs-vsctl set Open_vSwitch . other_config:vlan-limit=2` and \
     `ovs-appctl revalidator/purge` there; it applies to all bridges, so the host's own VLAN networks then drop \
     frames with a second tag";
 
@@ -41,7 +41,7 @@ pub fn exposing_ports(
         .filter(|(_, count)| *count > 0)
 }
 
-/// The text and the remedy for those of these hosts that lack `vlan-limit=2`.
+/// The text and the remedy of a note about the hosts that lack `vlan-limit=2`; `None` if there are none.
 pub fn guest_tags_note(
     state: &NetworkState,
     evidence: &Evidence,
@@ -51,11 +51,11 @@ pub fn guest_tags_note(
     let hosts: Listing<String> =
         hosts.into_iter().filter(drops_tags).map(|it| state.host_label(it)).collect();
     let text = format!("shared tunnels carry no frames with a VM's own VLAN tag on {hosts}");
-    (!hosts.is_empty()).then(|| [text, ALLOW_TAGS.into()])
+    (!hosts.is_empty()).then(|| [text, ALLOW_TAGS_REMEDY.into()])
 }
 
 impl Inspector<'_> {
-    /// One problem for all members of a trunk that lack their link on this host.
+    /// Reports the members of a trunk that lack their link on this host, in one problem for all.
     pub(super) fn inspect_members(&mut self, host: &Host, label: &str) {
         let (evidence, checked) = (self.view.evidence, self.checked);
         let Some((picture, seen)) = evidence.pictures.get(&host.id).zip(evidence.hosts.get(&host.id)) else {
@@ -106,19 +106,20 @@ impl Inspector<'_> {
                 "network {names}: not isolated on {label}: a port that is not Asterism's is on bridge {name} of \
                 the shared tunnels, and can reach all networks in them"
             );
-            self.report_with(Severity::Broken, Kind::Exposed, place, text, move_port(&name));
+            self.report_with(Severity::Broken, Kind::Exposed, place, text, move_port_remedy(&name));
         }
         let tagged = Vec::from_iter(bridge.settings.tagged.iter().map(String::as_str));
         if !tagged.is_empty() && picture.qinq == Qinq::OneTag && self.state.owner_id(id) != id {
-            let text = format!("shared tunnels do not carry the VLAN tag of {}", named(&tagged, label));
-            let problem = place.problem(Severity::Note, Kind::GuestTags, text, ALLOW_TAGS.into());
-            self.found
+            let text = format!("shared tunnels do not carry the VLAN tag of {}", name_ports(&tagged, label));
+            let problem = place.problem(Severity::Note, Kind::GuestTags, text, ALLOW_TAGS_REMEDY.into());
+            self.verification
                 .problems
                 .push(Problem { ports: tagged.into_iter().map(Into::into).collect(), ..problem });
         }
     }
 
-    /// One note for all hosts, since it describes the default of Open vSwitch.
+    /// Reports the hosts whose shared tunnels drop the VLAN tags of VMs. This is the default of Open vSwitch,
+    /// so one note covers all hosts.
     pub(super) fn inspect_guest_tags(&mut self) {
         let hosts = self.checked.trunks.values().flat_map(|it| self.targets.members().of_network(it.trunk));
         let hosts = BTreeSet::from_iter(hosts.map(|host| host.id));

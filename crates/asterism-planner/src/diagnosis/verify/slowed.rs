@@ -6,7 +6,8 @@ use asterism_model::{Detection, Host, Listing, NetworkState, PrivateNetwork};
 
 use crate::layout::budget::{Budget, wanted_ms};
 
-/// A sentence that names them; `None` if no failover is slow, or if sharing would save no tunnel there.
+/// A sentence that names the networks which should share tunnels; `None` if no failover is slow, or if
+/// sharing would save no tunnel on the slowed hosts.
 pub fn slowed_failover(state: &NetworkState, budget: &Budget) -> Option<String> {
     // The limit for an overloaded host has its own note.
     let slowed_ms = |host: &Host| {

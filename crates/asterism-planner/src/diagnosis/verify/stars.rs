@@ -45,7 +45,8 @@ impl Inspector<'_> {
         }
     }
 
-    /// A planned move leaves uplinks on purpose, and has its own note.
+    /// Reports hosts that don't send through their first uplink. A planned move does that on purpose, and has
+    /// its own note.
     pub(super) fn inspect_detours(&mut self, network: &PrivateNetwork, fabric: &Fabric<'_>) {
         let (evidence, targets) = (self.view.evidence, self.targets);
         let view = |host| evidence.view(network.id, host);
@@ -71,7 +72,7 @@ impl Inspector<'_> {
         }
     }
 
-    /// Hosts of its pools that are not in it.
+    /// Reports the hosts that are in the network's pools, but not in the network.
     pub(super) fn inspect_left_out(&mut self, network: &PrivateNetwork) {
         for host in self.state.hosts_in_pools_of(network) {
             let Some(why) = network.left_out(host) else { continue };

@@ -8,8 +8,8 @@ use asterism_model::{
 use super::{Inspector, Kind, Place, Problem, Severity};
 use crate::choices::vni;
 
-/// Ports that are named in a sentence.
-const NAMED: usize = 3;
+/// How many ports a message names. It counts the others, so that it stays short on a host with many VMs.
+const MAX_NAMED_PORTS: usize = 3;
 
 impl Inspector<'_> {
     pub(super) fn inspect_traffic(&mut self, host: HostId, label: &str) {
@@ -48,7 +48,7 @@ impl Inspector<'_> {
                 "network {network}: a port that is not Asterism's is on bridge {name} of {label}, outside the \
                 firewall, and can pose as any VM"
             );
-            self.report_with(Severity::Broken, Kind::Exposed, place, text, move_port(name));
+            self.report_with(Severity::Broken, Kind::Exposed, place, text, move_port_remedy(name));
         }
     }
 
@@ -80,7 +80,8 @@ impl Inspector<'_> {
         self.inspect_ports(label, bridge, place);
     }
 
-    /// Settings of VMs' ports may be intended, so they are only notes.
+    /// Reports mirrors and VLAN settings that stop frames. On VMs' ports they may be intended, so they are
+    /// only notes there.
     fn inspect_ports(&mut self, label: &str, bridge: &ObservedBridge, place: Place) {
         let settings = &bridge.settings;
         let picture = place.host.and_then(|host| self.view.evidence.pictures.get(&host));
@@ -97,10 +98,10 @@ impl Inspector<'_> {
             if ports.is_empty() {
                 return;
             }
-            let text = text.replace("PORTS", &named(&ports, label));
+            let text = text.replace("PORTS", &name_ports(&ports, label));
             let remedy = format!("if that is not intended, run `ovs-vsctl clear {cleared}` on {label}");
             let ports = ports.into_iter().filter(|_| is_limited).map(Into::into).collect();
-            self.found
+            self.verification
                 .problems
                 .push(Problem { ports, ..place.problem(severity, Kind::FramesLost, text, remedy) });
         };
@@ -117,7 +118,8 @@ impl Inspector<'_> {
         report(Severity::Note, tagged, false, "`tag` limits PORTS to one VLAN", "port PORT tag");
     }
 
-    /// Only a note, since a transport may use a NIC that the switch does not show.
+    /// Reports a transport whose declared MTU exceeds that of the host's NICs. This is only a note, since a
+    /// transport may use a NIC that the switch does not show.
     pub(super) fn inspect_nics(&mut self, host: &Host, label: &str) {
         let picture = self.view.evidence.pictures.get(&host.id);
         let Some((mtu, bridge)) = picture.and_then(|picture| picture.largest_mtu.as_ref()) else { return };
@@ -133,7 +135,8 @@ impl Inspector<'_> {
         }
     }
 
-    /// Other software's tunnels that the switch can't distinguish from ours, and why it could not make ours.
+    /// Reports a tunnel of ours that the switch could not create, or can't distinguish from a tunnel of other
+    /// software.
     fn inspect_interface(
         &mut self,
         label: &str,
@@ -152,7 +155,7 @@ impl Inspector<'_> {
                         "{text}: tunnel {}, which is not Asterism's, has the same key {key} and the same peer",
                         other.name
                     );
-                    let remedy = other_key(label, other);
+                    let remedy = change_key_remedy(label, other);
                     self.report_with(Severity::Broken, Kind::InterfaceError, place, text, remedy);
                 }
                 None => self.report(Severity::Broken, Kind::InterfaceError, place, text),
@@ -165,7 +168,13 @@ impl Inspector<'_> {
                 two networks receives the frames of the other",
                 other.name
             );
-            self.report_with(Severity::Broken, Kind::FramesLost, place, text, other_key(label, other));
+            self.report_with(
+                Severity::Broken,
+                Kind::FramesLost,
+                place,
+                text,
+                change_key_remedy(label, other),
+            );
         }
         let is_low = key.parse().is_ok_and(|key: u32| key < vni::BESIDE_FLOWS);
         let mut flows = picture.foreign_tunnels.iter().filter(|other| is_low && other.may_lose_to(interface));
@@ -190,8 +199,8 @@ impl Inspector<'_> {
         );
     }
 
-    /// A switch forwards nothing from one protected port to another, and uplinks and mesh tunnels
-    /// are protected.
+    /// Reports protected ports of VMs. A switch forwards nothing from one protected port to another, and
+    /// uplinks and mesh tunnels are protected.
     fn inspect_protected(&mut self, label: &str, bridge: &ObservedBridge, place: Place) {
         if !bridge.ports.values().any(|port| port.is_protected == Some(true)) {
             return;
@@ -199,14 +208,16 @@ impl Inspector<'_> {
         let protected = self.running_guests(place.host, bridge).filter(|(_, guest)| guest.is_protected);
         let ports: Vec<&str> = protected.map(|(port, _)| port.as_str()).collect();
         if !ports.is_empty() {
-            let text =
-                format!("`protected=true` keeps frames of {} from the host's uplink", named(&ports, label));
+            let text = format!(
+                "`protected=true` keeps frames of {} from the host's uplink",
+                name_ports(&ports, label)
+            );
             let remedy = format!("run `ovs-vsctl set port PORT protected=false` on {label}");
             self.report_ports(Harm::Loss, &ports, place, text, remedy);
         }
     }
 
-    /// A waiting port loses no frames.
+    /// The VM ports of a bridge without the waiting ones, which have no frames to lose.
     fn running_guests<'b>(
         &self,
         host: Option<HostId>,
@@ -219,7 +230,7 @@ impl Inspector<'_> {
             .filter(move |(port, _)| lane.is_none_or(|it| !it.waiting_ports.contains_key(*port)))
     }
 
-    /// A VM with a larger MTU than the network's sends packets that tunnels drop silently.
+    /// Reports VM ports with a larger MTU than the network's. Tunnels drop their large packets silently.
     fn inspect_mtus(&mut self, host: HostId, label: &str, network: &PrivateNetwork, bridge: &ObservedBridge) {
         // Between VMs of one host any size passes.
         let is_alone = || self.targets.members().of_network(network).nth(1).is_none();
@@ -236,7 +247,7 @@ impl Inspector<'_> {
             let (have, their) = if ports.len() == 1 { ("has", "its") } else { ("have", "their") };
             let text = format!(
                 "{} {have} MTU {}, {their} network {}: larger packets are lost",
-                named(&ports, label),
+                name_ports(&ports, label),
                 alike[0].0,
                 network.mtu
             );
@@ -255,10 +266,10 @@ impl Inspector<'_> {
     }
 }
 
-/// `ports v1, v2 on p1/a`
-pub(super) fn named(ports: &[&str], label: &str) -> String {
-    let names = ports[..ports.len().min(NAMED)].join(", ");
-    match ports.len().saturating_sub(NAMED) {
+/// Names ports in a message: `ports v1, v2 on p1/a`.
+pub(super) fn name_ports(ports: &[&str], label: &str) -> String {
+    let names = ports[..ports.len().min(MAX_NAMED_PORTS)].join(", ");
+    match ports.len().saturating_sub(MAX_NAMED_PORTS) {
         0 if ports.len() == 1 => format!("port {names} on {label}"),
         0 => format!("ports {names} on {label}"),
         more => format!("ports {names} and {more} more on {label}"),
@@ -266,14 +277,14 @@ pub(super) fn named(ports: &[&str], label: &str) -> String {
 }
 
 /// The remedy for a foreign port on a bridge that is only for tunnels.
-pub(super) fn move_port(bridge: &str) -> String {
+pub(super) fn move_port_remedy(bridge: &str) -> String {
     format!(
         "find it with `ovs-vsctl list-ports {bridge}` there, and move it to the bridge that `asterctl network \
         show` names"
     )
 }
 
-fn other_key(label: &str, other: &ForeignTunnel) -> String {
+fn change_key_remedy(label: &str, other: &ForeignTunnel) -> String {
     format!(
         "change the key of {0} at both ends, or remove it if it is not needed: `ovs-vsctl del-port {0}` on {label}",
         other.name

@@ -11,22 +11,23 @@ use asterism_model::{HostId, NetworkId, NetworkState, PrivateNetwork};
 
 use super::{
     Delays, Kill,
-    reach::{Damage, Reach, representative},
-    trial::Trial,
+    reach::{ActiveUplinks, Damage, representative},
+    trial::ElectionTrial,
 };
 use crate::{base::timing::HealthTimeouts, evidence::Evidence, layout::participants::Participants};
 
+/// What a host that stays in a network loses through a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Loss {
     /// No path leads to the other hosts any more.
     Hosts,
-    /// None leads to the gateway's VLAN.
+    /// No path leads to the gateway's VLAN any more.
     Gateway,
     /// A path is replaced by another one.
     Pause,
 }
 
-/// The effect on one network.
+/// The paths that a change takes from the hosts of one network.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PathLosses {
     /// A leaving host that the paths went through.
@@ -45,7 +46,7 @@ pub fn path_losses(
     // Most changes need none of these.
     let known = LazyCell::new(|| Damage::known(state, evidence, timeouts));
     let delays = Delays { timeouts: *timeouts, session: Duration::ZERO };
-    let trial = LazyCell::new(|| Trial::run(next, evidence, &delays, &Kill::default(), &known));
+    let trial = LazyCell::new(|| ElectionTrial::run(next, evidence, &delays, &Kill::default(), &known));
     let members_after = LazyCell::new(|| Participants::of(&trial.state));
 
     let compare = |old: &PrivateNetwork, new: &PrivateNetwork| {
@@ -57,17 +58,18 @@ pub fn path_losses(
         }
         staying.retain(|host| !known.dead.contains(host));
         let damage = known.with(&Kill { hosts: leaving.into_iter().collect(), ..Kill::default() });
-        let [before, at_once, healed] = Reach::until_election(&members, old, evidence, [&known, &damage]);
+        let [before, at_once, healed] =
+            ActiveUplinks::until_election(&members, old, evidence, [&known, &damage]);
         let through =
             staying.iter().filter_map(|host| before.active.get(host)).find(|it| damage.dead.contains(it))?;
-        let lost = |after: &Reach| {
+        let lost = |after: &ActiveUplinks| {
             // The removal of the gateway itself is named apart.
             let with_gateway = if new.gateway.is_some() { &staying[..] } else { &[] };
             [before.split_off(after, &staying), before.off_vlan(after, with_gateway)]
         };
         let [cut, off_vlan] = match trial.state.topology(new.id).is_some_and(|it| it.is_mesh()) {
             true => Default::default(),
-            false => lost(&Reach::settled(&members_after, new, evidence, &damage, Some(&healed))),
+            false => lost(&ActiveUplinks::settled(&members_after, new, evidence, &damage, Some(&healed))),
         };
         let paused =
             lost(&at_once).into_iter().flatten().filter(|it| !cut.contains(it) && !off_vlan.contains(it));

@@ -32,25 +32,26 @@ use crate::{
     rows::target::Targets,
 };
 pub use change::{Loss, PathLosses, path_losses};
-use reach::{Damage, Reach, VLAN};
-use trial::Trial;
+use reach::{ActiveUplinks, Damage, VLAN};
+use trial::ElectionTrial;
 
-/// How many pairs are named as examples.
-const EXAMPLES: usize = 3;
+/// How many pairs of hosts a forecast names. The number of pairs grows with the square of the hosts, so it
+/// only counts the others.
+const MAX_EXAMPLE_PAIRS: usize = 3;
 
 /// The time from the detection of a center's failure until an elected one carries the traffic.
 pub fn election_time(timeouts: &HealthTimeouts) -> Duration {
     timeouts.fabric + timing::PROGRAMMING
 }
 
-/// The failures, all at the same moment.
+/// The failures to predict. All happen at the same moment.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Kill {
-    /// These hosts fail, with their VMs.
+    /// The hosts that fail, with their VMs.
     pub hosts: BTreeSet<HostId>,
-    /// All tunnels between these pairs of hosts fail.
+    /// The pairs of hosts between which all tunnels fail.
     pub links: BTreeSet<[HostId; 2]>,
-    /// No controller can elect any more.
+    /// Whether the controllers lose their quorum, so that no center can be elected.
     pub has_no_quorum: bool,
     /// The additional delay of an election because the leader fails too.
     pub leaderless: Duration,
@@ -65,20 +66,22 @@ pub struct Delays {
     pub session: Duration,
 }
 
-/// The prediction.
+/// The predicted effect of a [`Kill`] on all networks.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Forecast {
-    /// Networks in which something changes, ordered by id. Those that share tunnels have equal forecasts.
+    /// The networks in which something changes, ordered by id. Networks that share tunnels have equal
+    /// forecasts.
     pub networks: Vec<NetworkForecast>,
     /// The number of networks without a change.
     pub untouched: usize,
 }
 
+/// The predicted effect of a [`Kill`] on one network.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NetworkForecast {
     pub network: NetworkId,
     pub killed: Vec<HostId>,
-    /// In chronological order.
+    /// The roles that move, in chronological order.
     pub successions: Vec<Succession>,
     /// Pairs of live hosts that lose contact for a while, shortest first.
     pub interruptions: Vec<Interruption>,
@@ -93,9 +96,9 @@ pub struct NetworkForecast {
 /// The effect on the live hosts that reach a gateway's VLAN.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GatewayForecast {
-    /// When and how the last of the interrupted hosts gets it back.
+    /// When and how the last of the interrupted hosts reaches the VLAN again.
     pub heals: Option<(Duration, Remedy)>,
-    /// The number of hosts that lose it until the failed parts are back.
+    /// The number of hosts that lose the VLAN until the failed parts are back.
     pub cut: usize,
 }
 
@@ -116,6 +119,7 @@ pub enum Remedy {
     Election,
 }
 
+/// Pairs of hosts that lose contact, and regain it in the same way.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Interruption {
     pub pairs: Pairs,
@@ -123,10 +127,11 @@ pub struct Interruption {
     pub remedy: Remedy,
 }
 
+/// A number of pairs of hosts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pairs {
     pub count: u64,
-    /// Some of them.
+    /// A few of the pairs.
     pub examples: Vec<[HostId; 2]>,
 }
 
@@ -135,7 +140,7 @@ pub struct Pairs {
 pub fn whatif(state: &NetworkState, evidence: Option<&Evidence>, delays: &Delays, kill: &Kill) -> Forecast {
     let before = Damage::known(state, evidence, &delays.timeouts);
     let after = before.with(kill);
-    let trial = Trial::run(state, evidence, delays, kill, &before);
+    let trial = ElectionTrial::run(state, evidence, delays, kill, &before);
     let (members, targets) = (Participants::of(state), Targets::of(state));
     let members_after = Participants::of(&trial.state);
     let forecast = |subject: &PrivateNetwork| {
@@ -168,6 +173,7 @@ pub fn whatif(state: &NetworkState, evidence: Option<&Evidence>, delays: &Delays
     Forecast { untouched: state.networks().len() - networks.len(), networks }
 }
 
+/// What the forecast for one network is computed from.
 struct NetworkFailure<'a> {
     members: &'a Participants<'a>,
     targets: &'a Targets<'a>,
@@ -185,7 +191,7 @@ impl NetworkFailure<'_> {
         &self,
         evidence: Option<&Evidence>,
         members_after: &Participants<'_>,
-        trial: &Trial,
+        trial: &ElectionTrial,
     ) -> NetworkForecast {
         let network = self.network;
         let of_network = || self.members.of_network(network).map(|host| host.id);
@@ -199,8 +205,9 @@ impl NetworkFailure<'_> {
         }
 
         let [before, at_once, healed] =
-            Reach::until_election(self.members, self.subject, evidence, [self.before, self.after]);
-        let elected = Reach::settled(members_after, self.subject, evidence, self.after, Some(&healed));
+            ActiveUplinks::until_election(self.members, self.subject, evidence, [self.before, self.after]);
+        let elected =
+            ActiveUplinks::settled(members_after, self.subject, evidence, self.after, Some(&healed));
 
         let pairs = before.pairs(&living);
         let (kept, by_switches) = (at_once.pairs(&living), healed.pairs(&living));
@@ -214,13 +221,13 @@ impl NetworkFailure<'_> {
             chosen + timing::PROGRAMMING + start.unwrap_or_default()
         };
         if by_switches > kept {
-            let examples = healed.parted(&at_once, &living);
+            let examples = healed.separated_pairs(&at_once, &living);
             let pairs = Pairs { count: by_switches - kept, examples };
             interruptions.push(Interruption { pairs, heals_within: detection, remedy: Remedy::DataPlane });
         }
         if in_the_end > by_switches.max(kept) {
             let count = in_the_end - by_switches.max(kept);
-            let pairs = Pairs { count, examples: elected.parted(&healed, &living) };
+            let pairs = Pairs { count, examples: elected.separated_pairs(&healed, &living) };
             interruptions.push(Interruption { pairs, heals_within: election(), remedy: Remedy::Election });
         }
         let [had, keep, switched, last] =
@@ -236,13 +243,14 @@ impl NetworkFailure<'_> {
             killed: of_network().filter(died).collect(),
             successions: trial.successions.get(&network.id).cloned().unwrap_or_default(),
             interruptions,
-            cut: cut.map(|count| Pairs { count, examples: before.parted(&elected, &living) }),
+            cut: cut.map(|count| Pairs { count, examples: before.separated_pairs(&elected, &living) }),
             gateway,
             pairs,
         }
     }
 
-    /// A mesh has no roles and no detours: only pairs whose own tunnel fails lose contact.
+    /// The forecast for a mesh. It has no roles and no detours: only pairs whose own tunnel fails lose
+    /// contact.
     fn forecast_mesh(&self, mesh: &Fabric<'_>, killed: Vec<HostId>) -> NetworkForecast {
         let living =
             mesh.direct_links().filter(|pair| !pair.iter().any(|host| self.after.dead.contains(host)));
@@ -254,7 +262,7 @@ impl NetworkFailure<'_> {
                 cut.examples.push(pair);
             }
         }
-        cut.examples.truncate(EXAMPLES);
+        cut.examples.truncate(MAX_EXAMPLE_PAIRS);
         NetworkForecast {
             network: self.network.id,
             killed,
@@ -267,7 +275,7 @@ impl NetworkFailure<'_> {
     }
 
     /// How long a host's new uplink takes to come up.
-    fn bfd_start(&self, host: HostId, reach: &Reach) -> Duration {
+    fn bfd_start(&self, host: HostId, reach: &ActiveUplinks) -> Duration {
         let ends = reach.active.get(&host).into_iter().chain([&host]);
         let interval =
             |host: &HostId| self.targets.budget().host(*host).interval(self.network.detection.into());
@@ -275,7 +283,7 @@ impl NetworkFailure<'_> {
     }
 
     /// How long the slowest of the hosts that change their uplink takes to notice.
-    fn detection(&self, before: &Reach, after: &Reach) -> Duration {
+    fn detection(&self, before: &ActiveUplinks, after: &ActiveUplinks) -> Duration {
         let turned = before
             .active
             .iter()
@@ -297,7 +305,7 @@ fn waits_for_bfd(
     network: &PrivateNetwork,
     members: &Participants<'_>,
     host: HostId,
-    reach: &Reach,
+    reach: &ActiveUplinks,
 ) -> bool {
     let (Some(uplink), Some(host)) = (reach.active.get(&host), members.get(host)) else { return false };
     let can_bond = network.resilience == Resilience::Dual && host.uplinks == Uplinks::Several;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{HostId, NetworkId, NetworkState, PrivateNetwork};
 
-use super::{EXAMPLES, Kill};
+use super::{Kill, MAX_EXAMPLE_PAIRS};
 use crate::{
     base::{tick::Tick, timing::HealthTimeouts},
     evidence::{Evidence, gateway, judge::judge},
@@ -14,41 +14,46 @@ use crate::{
 /// Stands for a gateway's VLAN, which is above the root. No host has this id.
 pub(super) const VLAN: HostId = HostId(0);
 
-/// What does not work.
+/// The hosts and paths that don't work.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Damage {
     pub dead: BTreeSet<HostId>,
-    /// Paths between two hosts, the lower id first.
+    /// The failed paths between two hosts, the lower id first.
     pub lost: BTreeSet<[HostId; 2]>,
 }
 
 impl Damage {
-    /// The state before the failure.
+    /// The damage that the evidence shows before the predicted failure.
     pub fn known(state: &NetworkState, evidence: Option<&Evidence>, timeouts: &HealthTimeouts) -> Self {
         let Some(evidence) = evidence else { return Self::default() };
         let verdicts = judge(state, evidence, timeouts, Tick(u64::MAX));
         let hosts = evidence.hosts.keys().copied();
         let dead: BTreeSet<HostId> = hosts.filter(|host| verdicts.of(*host).has_failed()).collect();
-        let ways =
-            evidence.hosts.iter().flat_map(|(host, seen)| seen.paths.keys().map(|peer| way(*host, *peer)));
+        let ways = evidence
+            .hosts
+            .iter()
+            .flat_map(|(host, seen)| seen.paths.keys().map(|peer| ordered_pair(*host, *peer)));
         let lost = ways.filter(|[one, other]| evidence.lost_since(*one, *other).is_some()).collect();
         Self { dead, lost }
     }
 
     pub fn with(&self, kill: &Kill) -> Self {
-        let links = kill.links.iter().map(|[one, other]| way(*one, *other));
+        let links = kill.links.iter().map(|[one, other]| ordered_pair(*one, *other));
         Self {
             dead: self.dead.union(&kill.hosts).copied().collect(),
             lost: self.lost.iter().copied().chain(links).collect(),
         }
     }
 
+    /// Whether both hosts and the path between them work.
     fn spares(&self, one: HostId, other: HostId) -> bool {
-        !self.dead.contains(&one) && !self.dead.contains(&other) && !self.lost.contains(&way(one, other))
+        !self.dead.contains(&one)
+            && !self.dead.contains(&other)
+            && !self.lost.contains(&ordered_pair(one, other))
     }
 }
 
-pub(super) fn way(one: HostId, other: HostId) -> [HostId; 2] {
+pub(super) fn ordered_pair(one: HostId, other: HostId) -> [HostId; 2] {
     [one.min(other), one.max(other)]
 }
 
@@ -66,11 +71,11 @@ fn fabric_of<'a>(members: &'a Participants<'a>, network: &'a PrivateNetwork) -> 
 
 /// The uplink that each host uses.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Reach {
+pub(super) struct ActiveUplinks {
     pub active: BTreeMap<HostId, HostId>,
 }
 
-impl Reach {
+impl ActiveUplinks {
     /// The paths before new damage, right after it, and once the bonds have switched.
     pub fn until_election(
         members: &Participants<'_>,
@@ -112,7 +117,7 @@ impl Reach {
         Self { active: active.collect() }
     }
 
-    /// Each host uses what it used before, if that works, else the first that does.
+    /// Lets each host keep the uplink that it used before, if that works, or else take the first that does.
     fn of(
         fabric: Option<&Fabric<'_>>,
         members: &Participants<'_>,
@@ -160,17 +165,17 @@ impl Reach {
 
     /// How many of these hosts reach the VLAN.
     pub fn on_vlan(&self, hosts: &[HostId]) -> usize {
-        hosts.iter().filter(|host| self.top(**host) == VLAN).count()
+        hosts.iter().filter(|host| self.path_end(**host) == VLAN).count()
     }
 
-    /// The state right after the failure, before it is detected.
+    /// The uplinks that still carry frames right after the failure, before it is detected.
     fn without(&self, damage: &Damage) -> Self {
         let left = self.active.iter().filter(|(host, uplink)| damage.spares(**host, **uplink));
         Self { active: left.map(|(host, uplink)| (*host, *uplink)).collect() }
     }
 
     /// The last host on the path toward the root. Ranks decrease along the path, so it is finite.
-    fn top(&self, host: HostId) -> HostId {
+    fn path_end(&self, host: HostId) -> HostId {
         let mut at = host;
         for _ in 0..=self.active.len() {
             match self.active.get(&at) {
@@ -181,48 +186,58 @@ impl Reach {
         at
     }
 
-    /// Pairs of these hosts that reach one another.
+    /// The number of pairs of these hosts that reach one another.
     pub fn pairs(&self, hosts: &[HostId]) -> u64 {
         let mut sizes: BTreeMap<HostId, u64> = BTreeMap::new();
         for host in hosts {
-            *sizes.entry(self.top(*host)).or_default() += 1;
+            *sizes.entry(self.path_end(*host)).or_default() += 1;
         }
         sizes.values().map(|size| size * (size - 1) / 2).sum()
     }
 
-    /// The hosts that reach the VLAN here and not there.
-    pub fn off_vlan(&self, there: &Self, hosts: &[HostId]) -> BTreeSet<HostId> {
-        hosts.iter().copied().filter(|host| self.top(*host) == VLAN && there.top(*host) != VLAN).collect()
+    /// The hosts that reach the VLAN in `self`, but not in `other`.
+    pub fn off_vlan(&self, other: &Self, hosts: &[HostId]) -> BTreeSet<HostId> {
+        hosts
+            .iter()
+            .copied()
+            .filter(|host| self.path_end(*host) == VLAN && other.path_end(*host) != VLAN)
+            .collect()
     }
 
-    /// The hosts that reach there at most half of the group that they belong to here.
-    pub fn split_off(&self, there: &Self, hosts: &[HostId]) -> BTreeSet<HostId> {
+    /// The hosts that reach, in `other`, at most half of the group that they belong to in `self`.
+    pub fn split_off(&self, other: &Self, hosts: &[HostId]) -> BTreeSet<HostId> {
         let mut found = BTreeSet::new();
-        for parts in self.parts(there, hosts) {
+        for parts in self.parts(other, hosts) {
             let total: usize = parts.values().map(Vec::len).sum();
             found.extend(parts.into_values().filter(|part| part.len() * 2 <= total).flatten());
         }
         found
     }
 
-    /// For each group of hosts that reach one another here, the parts into which it falls there.
-    fn parts(&self, there: &Self, hosts: &[HostId]) -> impl Iterator<Item = BTreeMap<HostId, Vec<HostId>>> {
+    /// For each group of hosts that reach one another in `self`, the parts into which it falls in `other`.
+    fn parts(&self, other: &Self, hosts: &[HostId]) -> impl Iterator<Item = BTreeMap<HostId, Vec<HostId>>> {
         let mut groups: BTreeMap<HostId, BTreeMap<HostId, Vec<HostId>>> = BTreeMap::new();
         for host in hosts {
-            groups.entry(self.top(*host)).or_default().entry(there.top(*host)).or_default().push(*host);
+            groups
+                .entry(self.path_end(*host))
+                .or_default()
+                .entry(other.path_end(*host))
+                .or_default()
+                .push(*host);
         }
         groups.into_values()
     }
 
-    /// Some pairs that reach one another here and not there.
-    pub fn parted(&self, there: &Self, hosts: &[HostId]) -> Vec<[HostId; 2]> {
+    /// Some pairs that reach one another in `self`, but not in `other`.
+    pub fn separated_pairs(&self, other: &Self, hosts: &[HostId]) -> Vec<[HostId; 2]> {
         let mut found = Vec::new();
-        for parts in self.parts(there, hosts) {
+        for parts in self.parts(other, hosts) {
             let mut firsts = Vec::from_iter(parts.values().filter_map(|part| part.first().copied()));
             firsts.sort_unstable();
-            found.extend(firsts.iter().skip(1).filter_map(|host| Some(way(*firsts.first()?, *host))));
+            found
+                .extend(firsts.iter().skip(1).filter_map(|host| Some(ordered_pair(*firsts.first()?, *host))));
         }
-        found.truncate(EXAMPLES);
+        found.truncate(MAX_EXAMPLE_PAIRS);
         found
     }
 }

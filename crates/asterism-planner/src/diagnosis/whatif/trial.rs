@@ -13,7 +13,7 @@ use asterism_model::{
 
 use super::{
     Delays, Kill, Remedy, Succession,
-    reach::{Damage, way},
+    reach::{Damage, ordered_pair},
 };
 use crate::{
     base::{tick::Tick, timing},
@@ -26,19 +26,23 @@ use crate::{
     },
 };
 
-/// When the failure happens: every grace since the beginning is over by then.
-const FAILURE: Tick = Tick(3_600_000);
-/// More than any failure takes.
+/// When the failure happens on the simulated clock: after an hour, so that every grace period since the start
+/// is over.
+const FAILURE_TIME: Tick = Tick(3_600_000);
+/// Ends the simulation if the planner never comes to rest. This is more than any failure takes; too low a
+/// value would leave later elections out of the forecast.
 const MAX_PLANS: usize = 64;
 
-pub(super) struct Trial {
+/// The result of running the planner after a failure.
+pub(super) struct ElectionTrial {
+    /// The state with all new choices.
     pub state: NetworkState,
     pub successions: BTreeMap<NetworkId, Vec<Succession>>,
-    /// From the failure to the last choice.
+    /// The time from the failure to each network's last choice.
     pub elected_within: BTreeMap<NetworkId, Duration>,
 }
 
-impl Trial {
+impl ElectionTrial {
     pub fn run(
         state: &NetworkState,
         known: Option<&Evidence>,
@@ -52,32 +56,32 @@ impl Trial {
         if kill.has_no_quorum {
             return trial;
         }
-        let scene = |state: &NetworkState, peers: &Peers, kill: Option<&Kill>, now: Tick| {
-            Scene { peers, known, before, kill, delays, now }.evidence(state)
+        let evidence_at = |state: &NetworkState, peers: &DetectionTimes, kill: Option<&Kill>, now: Tick| {
+            SimulatedMoment { peers, known, before, kill, delays, now }.evidence(state)
         };
         // A choice that would be made anyway is not a consequence of the failure.
-        let well = scene(&trial.state, &peers(&trial.state), None, FAILURE);
+        let well = evidence_at(&trial.state, &peers(&trial.state), None, FAILURE_TIME);
         for _ in 0..MAX_PLANS {
-            let planned = plan(&trial.state, &well, timeouts, FAILURE);
+            let planned = plan(&trial.state, &well, timeouts, FAILURE_TIME);
             if planned.changes.is_empty() || !trial.adopt(&planned) {
                 break;
             }
         }
-        let mut now = FAILURE + kill.leaderless;
-        let end = FAILURE + timing::FORECAST_HORIZON;
+        let mut now = FAILURE_TIME + kill.leaderless;
+        let end = FAILURE_TIME + timing::FORECAST_HORIZON;
         let mut joined = peers(&trial.state);
         let mut moments: BTreeSet<Tick> =
-            joined.values().flat_map(BTreeMap::values).map(|noticed| FAILURE + *noticed).collect();
-        moments.insert(FAILURE + delays.session);
+            joined.values().flat_map(BTreeMap::values).map(|noticed| FAILURE_TIME + *noticed).collect();
+        moments.insert(FAILURE_TIME + delays.session);
         for _ in 0..MAX_PLANS {
-            let evidence = scene(&trial.state, &joined, Some(kill), now);
+            let evidence = evidence_at(&trial.state, &joined, Some(kill), now);
             let planned = plan(&trial.state, &evidence, timeouts, now);
             if !planned.changes.is_empty() {
                 let earlier = trial.state.clone();
                 if !trial.adopt(&planned) {
                     break;
                 }
-                trial.note(&earlier, now);
+                trial.record_successions(&earlier, now);
                 joined = peers(&trial.state);
                 continue;
             }
@@ -90,6 +94,7 @@ impl Trial {
         trial
     }
 
+    /// Applies a plan to the simulated state, and returns whether it was accepted.
     fn adopt(&mut self, planned: &crate::choices::plan::Plan) -> bool {
         let operation = Operation::AdoptTopology {
             epoch: self.state.epoch(),
@@ -100,7 +105,7 @@ impl Trial {
         matches!(self.state.apply(&command), Reply::Applied { .. })
     }
 
-    fn note(&mut self, earlier: &NetworkState, now: Tick) {
+    fn record_successions(&mut self, earlier: &NetworkState, now: Tick) {
         for (id, after) in self.state.topologies() {
             let before = earlier.topologies().get(id);
             if before == Some(after) || after.is_mesh() {
@@ -108,7 +113,7 @@ impl Trial {
             }
             let found = successions(before, after);
             if !found.is_empty() {
-                self.elected_within.insert(*id, now.since(FAILURE));
+                self.elected_within.insert(*id, now.since(FAILURE_TIME));
                 self.successions.entry(*id).or_default().extend(found);
             }
         }
@@ -117,12 +122,12 @@ impl Trial {
 
 /// For each host: its tunnel peers, and how long after the failure it detects that no tunnel to the peer
 /// works.
-type Peers = BTreeMap<HostId, BTreeMap<HostId, Duration>>;
+type DetectionTimes = BTreeMap<HostId, BTreeMap<HostId, Duration>>;
 
-fn peers(state: &NetworkState) -> Peers {
+fn peers(state: &NetworkState) -> DetectionTimes {
     let members = Participants::of(state);
     let budget = Budget::of(&members);
-    let mut peers = Peers::new();
+    let mut peers = DetectionTimes::new();
     for network in state.tunnel_owners() {
         let Some(fabric) = Fabric::of(&members, network) else { continue };
         let links = fabric.links();
@@ -139,31 +144,31 @@ fn peers(state: &NetworkState) -> Peers {
     peers
 }
 
-/// A moment after the failure, or before it.
-struct Scene<'a> {
-    peers: &'a Peers,
+/// A moment before or after the failure, from which the leader's evidence is derived.
+struct SimulatedMoment<'a> {
+    peers: &'a DetectionTimes,
     known: Option<&'a Evidence>,
     before: &'a Damage,
-    /// None before the failure.
+    /// `None` before the failure.
     kill: Option<&'a Kill>,
     delays: &'a Delays,
     now: Tick,
 }
 
-impl Scene<'_> {
+impl SimulatedMoment<'_> {
     /// What a leader would know: everything works but for the damage, as far as it was noticed.
     fn evidence(&self, state: &NetworkState) -> Evidence {
         let since = Tick(0);
         let why = || "no answer".to_owned();
         let mut evidence = Evidence::default();
         for host in state.hosts().values() {
-            let lost = FAILURE + self.delays.session;
+            let lost = FAILURE_TIME + self.delays.session;
             let session = if self.before.dead.contains(&host.id) {
                 SessionEvidence::Down { since, why: why() }
             } else if !self.is_killed(host.id) {
                 SessionEvidence::Up { since }
             } else if let Some(begun) = self.new_leader() {
-                // It never had one.
+                // The new leader never had a session to this host.
                 SessionEvidence::Awaited { since: begun, why: why() }
             } else if self.now >= lost {
                 SessionEvidence::Down { since: lost, why: why() }
@@ -172,7 +177,7 @@ impl Scene<'_> {
             };
             let mut seen = HostEvidence::new(session);
             for (peer, noticed) in self.peers.get(&host.id).into_iter().flatten() {
-                seen.paths.insert(*peer, self.path(host.id, *peer, FAILURE + *noticed));
+                seen.paths.insert(*peer, self.path(host.id, *peer, FAILURE_TIME + *noticed));
             }
             if let Some(known) = self.known.and_then(|known| known.hosts.get(&host.id)) {
                 seen.blocked.clone_from(&known.blocked);
@@ -189,7 +194,7 @@ impl Scene<'_> {
     fn path(&self, host: HostId, peer: HostId, noticed: Tick) -> Path {
         let since = Tick(0);
         let is_hit = self.is_killed(peer) || self.is_cut(host, peer);
-        if self.before.dead.contains(&peer) || self.before.lost.contains(&way(host, peer)) {
+        if self.before.dead.contains(&peer) || self.before.lost.contains(&ordered_pair(host, peer)) {
             Path::Down { since }
         } else if is_hit && !self.is_killed(host) && self.now >= noticed {
             // A new leader has no evidence from before its election.
@@ -203,7 +208,7 @@ impl Scene<'_> {
     /// When the next leader takes over, if the leader is killed.
     fn new_leader(&self) -> Option<Tick> {
         let leaderless = self.kill?.leaderless;
-        (!leaderless.is_zero()).then_some(FAILURE + leaderless)
+        (!leaderless.is_zero()).then_some(FAILURE_TIME + leaderless)
     }
 
     fn is_killed(&self, host: HostId) -> bool {
@@ -211,7 +216,7 @@ impl Scene<'_> {
     }
 
     fn is_cut(&self, one: HostId, other: HostId) -> bool {
-        let is_it = |[a, b]: &[HostId; 2]| way(*a, *b) == way(one, other);
+        let is_it = |[a, b]: &[HostId; 2]| ordered_pair(*a, *b) == ordered_pair(one, other);
         self.kill.is_some_and(|kill| kill.links.iter().any(is_it))
     }
 }

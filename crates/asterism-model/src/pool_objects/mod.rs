@@ -102,7 +102,8 @@ pub struct PoolTarget {
     /// Whether the last CA that the pool is known to have had was ours.
     pub had_our_authority: bool,
     pub networks: BTreeMap<NetworkId, TargetPoolNetwork>,
-    /// The networks of gateways, by their bridges. A host plugs a VLAN's PIF only for a VM or an address.
+    /// The networks of gateways, by their bridges, which hosts must plug. By itself, a host plugs a VLAN's
+    /// PIF only for a VM or an address.
     pub plugged: BTreeSet<TransportName>,
 }
 
@@ -113,7 +114,7 @@ pub struct TargetPoolNetwork {
     pub adoption: Option<PoolAdoption>,
     /// `network.name_label`.
     pub label: String,
-    /// If it is empty, a description that users have given in the pool stays.
+    /// The network's description. If this is empty, a description that users have given in the pool stays.
     pub description: String,
     /// `network.bridge`: given at creation, so that no two controllers can make the same network twice.
     pub bridge: String,
@@ -147,7 +148,7 @@ pub struct TunnelStatus {
     pub is_active: bool,
     /// `error`: why not; empty when there is nothing wrong.
     pub error: String,
-    /// The host's switch has been without the network's bridge for a while.
+    /// Whether the host's switch has been without the network's bridge for a while.
     pub lacks_bridge: bool,
 }
 
@@ -168,7 +169,8 @@ pub struct ObservedPool {
     pub controllers: Vec<ObservedController>,
     /// Whether [`AUTHORITY_FILE`] is installed.
     pub authority: ObservedAuthority,
-    /// Its fingerprint; `None` if this version of XAPI does not report it.
+    /// The fingerprint of the installed [`AUTHORITY_FILE`]; `None` if this version of XAPI does not report
+    /// it.
     #[serde(default)]
     pub installed_authority: Option<CertificateFingerprint>,
     /// The cluster's CA, which signed the certificate that this controller presents to hosts.
@@ -186,8 +188,10 @@ pub struct ObservedPool {
 pub struct TrafficRules {
     /// The networks with rules, ours or not.
     pub networks: BTreeSet<ObjectRef>,
+    /// Whether an interface of a VM has rules.
     pub on_interfaces: bool,
-    /// Xen Orchestra writes them through XAPI. Otherwise it connects to the switches, which must trust it.
+    /// Whether Xen Orchestra writes the rules through XAPI. Otherwise it connects to the switches, which must
+    /// trust it.
     pub uses_xapi: bool,
 }
 
@@ -211,14 +215,14 @@ impl fmt::Display for PoolProtection {
     }
 }
 
-/// One network with our key.
+/// An XAPI network that has [`POOL_NETWORK_KEY`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObservedPoolNetwork {
     pub uuid: XapiUuid,
     /// The key's text. It may belong to another cluster, or be invalid.
     pub key: String,
     pub label: String,
-    /// `None` unless Asterism has written it.
+    /// The network's description; `None` unless Asterism has written it.
     #[serde(default)]
     pub description: Option<String>,
     pub bridge: String,
@@ -229,10 +233,11 @@ pub struct ObservedPoolNetwork {
     /// that are not plugged.
     #[serde(default)]
     pub vms: BTreeMap<ObjectRef, ObservedVm>,
-    /// It appeared a moment ago: an import makes the network of a VM before the VM's interface.
+    /// Whether the network appeared a moment ago. An import makes the network of a VM before the VM's
+    /// interface.
     #[serde(default)]
     pub is_new: bool,
-    /// Xen Orchestra's plugin treats the network as its own.
+    /// Whether Xen Orchestra's plugin treats the network as its own.
     #[serde(default)]
     pub is_plugins: bool,
     /// The value of [`FAIL_MODE_KEY`], or an empty text; `None` without [`FIREWALL_KEY`].
@@ -248,21 +253,22 @@ pub struct ObservedVm {
     /// `VM.name_label`; empty until the pool has reported it.
     pub label: String,
     pub kind: VmKind,
-    /// One of its interfaces on the network is plugged, as those of a running VM are.
+    /// Whether one of the VM's interfaces on the network is plugged, as those of a running VM are.
     pub is_plugged: bool,
     /// The addresses that the guest tools report on the network, by MAC address in lower case.
     #[serde(default)]
     pub addresses: BTreeMap<String, BTreeSet<IpAddr>>,
-    /// The addresses of its interfaces on the network, and whether the VM runs with each.
+    /// The MAC addresses of the VM's interfaces on the network, and whether the VM runs with each.
     #[serde(default)]
     pub macs: BTreeMap<Mac, bool>,
     /// `VM.tags`, which Xen Orchestra sets.
     #[serde(default)]
     pub tags: BTreeSet<String>,
-    /// Xen Orchestra has traffic rules for one of these interfaces.
+    /// Whether Xen Orchestra has traffic rules for one of the VM's interfaces on the network.
     #[serde(default)]
     pub has_rules: bool,
-    /// The pool writes flows for one of them, because of its locking mode.
+    /// Whether the pool writes flows for one of the VM's interfaces on the network, because of its locking
+    /// mode.
     #[serde(default)]
     pub is_locked: bool,
 }
@@ -316,7 +322,8 @@ pub struct ObservedTunnel {
 }
 
 impl ObservedTunnel {
-    /// Whether its transport PIF is gone. XAPI refuses all calls on it, and no longer starts on its host.
+    /// Whether the tunnel's transport PIF is gone. XAPI refuses all calls on such a tunnel, and no longer
+    /// starts on its host.
     pub fn is_orphaned(&self) -> bool {
         self.transport.is_none()
     }
@@ -359,6 +366,7 @@ pub struct ObservedTransport {
     pub is_management: bool,
 }
 
+/// An object of XAPI's class `SDN_controller`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObservedController {
     pub controller: ObjectRef,

@@ -47,7 +47,7 @@ pub enum PoolCall {
     ChangeNetwork {
         network: ObjectRef,
         label: String,
-        /// `None` if it is right.
+        /// `None` if the description needs no change.
         description: Option<String>,
         mtu: u16,
     },
@@ -108,7 +108,7 @@ impl PoolCall {
         }
     }
 
-    /// Whether it takes something away.
+    /// Whether the call removes a network, a tunnel or our key.
     pub fn is_removal(&self) -> bool {
         match self {
             Self::UnmarkNetwork { .. } | Self::DestroyNetwork { .. } | Self::DestroyTunnel { .. } => true,
@@ -128,7 +128,7 @@ impl PoolCall {
         }
     }
 
-    /// Whether hosts lack a network while it is not done.
+    /// Whether hosts lack a network until the call is done.
     pub fn is_awaited_by_hosts(&self) -> bool {
         match self {
             Self::InstallAuthority { .. }

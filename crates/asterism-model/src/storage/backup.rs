@@ -24,7 +24,7 @@ use crate::{
 
 const MAGIC: &str = "asterism-snapshot ";
 const VERSION: u32 = 1;
-const SUM: &str = "sha256 ";
+const CHECKSUM_PREFIX: &str = "sha256 ";
 
 /// The metadata of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,13 +35,13 @@ pub struct BackupHead {
     pub members: BTreeMap<NodeId, String>,
     /// The index of the last log entry in the state.
     pub index: u64,
-    /// The Raft term of that replica.
+    /// The Raft term of the node that saved the state.
     pub term: u64,
     pub epoch: u64,
     pub revision: u64,
     /// The state's [`crate::stored::digest`].
     pub digest: String,
-    /// The time on that replica's clock.
+    /// The time on the clock of the node that saved the state.
     pub taken_at: Timestamp,
     /// Version of the program.
     pub program: String,
@@ -57,7 +57,7 @@ pub struct Backup {
     pub state: NetworkState,
 }
 
-/// Where a state was taken.
+/// Where and when a backup was taken: the fields of [`BackupHead`] that don't follow from the state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TakenAt {
     pub node: NodeId,
@@ -88,7 +88,7 @@ pub enum BackupError {
 }
 
 impl Backup {
-    /// `None` if the cluster is not initialised.
+    /// A backup of a state; `None` if the cluster is not initialised.
     pub fn of(state: &NetworkState, taken: TakenAt) -> Option<Self> {
         let head = BackupHead {
             cluster: state.cluster()?.clone(),
@@ -116,28 +116,28 @@ impl Backup {
         bytes.push(b'\n');
         bytes.extend(encode_state(&self.state));
         bytes.push(b'\n');
-        let sum = sum(&bytes);
-        bytes.extend(format!("{SUM}{sum}\n").into_bytes());
+        let checksum = checksum(&bytes);
+        bytes.extend(format!("{CHECKSUM_PREFIX}{checksum}\n").into_bytes());
         bytes
     }
 
-    /// Reads and checks all of it.
+    /// Reads a backup file, and checks its checksum and its digest.
     ///
     /// # Errors
     /// The file is damaged, from a newer version, or not a backup.
     pub fn decode(bytes: &[u8]) -> Result<Self, BackupError> {
         let rest = bytes.strip_prefix(MAGIC.as_bytes()).ok_or(BackupError::Magic)?;
-        let (version, rest) = line(rest)?;
+        let (version, rest) = split_line(rest)?;
         let version = std::str::from_utf8(version).ok().and_then(|text| text.parse().ok());
         let version: u32 = version.ok_or(BackupError::Magic)?;
         if version > VERSION {
             return Err(BackupError::Newer { version });
         }
-        let (head, rest) = line(rest)?;
-        let (state, rest) = line(rest)?;
-        let (found, rest) = line(rest)?;
+        let (head, rest) = split_line(rest)?;
+        let (state, rest) = split_line(rest)?;
+        let (found, rest) = split_line(rest)?;
         let content = bytes.len() - rest.len() - found.len() - 1;
-        let expected = format!("{SUM}{}", sum(&bytes[..content]));
+        let expected = format!("{CHECKSUM_PREFIX}{}", checksum(&bytes[..content]));
         if !rest.is_empty() || found != expected.as_bytes() {
             return Err(BackupError::Checksum);
         }
@@ -151,11 +151,11 @@ impl Backup {
 }
 
 /// Splits the bytes into the first line and the rest.
-fn line(bytes: &[u8]) -> Result<(&[u8], &[u8]), BackupError> {
+fn split_line(bytes: &[u8]) -> Result<(&[u8], &[u8]), BackupError> {
     let end = bytes.iter().position(|byte| *byte == b'\n').ok_or(BackupError::Short)?;
     Ok((&bytes[..end], &bytes[end + 1..]))
 }
 
-fn sum(bytes: &[u8]) -> String {
+fn checksum(bytes: &[u8]) -> String {
     hex::encode(&Sha256::digest(bytes))
 }

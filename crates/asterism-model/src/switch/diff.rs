@@ -30,14 +30,15 @@ pub struct HostDiff {
     pub remove_bridges: Vec<BridgeRemoval>,
     pub add_ports: Vec<PortAddition>,
     pub remove_ports: Vec<PortRemoval>,
+    /// The VLAN ports to add for gateways, each with its network.
     pub add_vlan_ports: Vec<(NetworkId, VlanPlace)>,
-    /// Branches are removed by `remove_ports`.
+    /// Changes of trunks' gateway bridges. Branches are removed by `remove_ports`.
     pub change_gateway_bridges: Vec<GatewayBridgeChange>,
-    /// Their ends are removed by `remove_ports`.
+    /// Changes of VLAN probes. The ports of a probe are removed by `remove_ports`.
     pub change_probes: Vec<ProbeChange>,
-    /// Each member with its trunk. Their bridges exist, or are in `add_bridges`.
+    /// The links to add, each as a member and its trunk. Both bridges exist, or are in `add_bridges`.
     pub add_trunk_links: Vec<(NetworkId, NetworkId)>,
-    /// The switch must clear the addresses that it learned on these ports.
+    /// The ports of trunk links on which the switch must clear its learned MAC addresses.
     pub flush_link_ends: Vec<(NetworkId, LinkEnd)>,
     pub change_bridges: Vec<BridgeChange>,
     pub change_controllers: Vec<ControllerChange>,
@@ -192,7 +193,7 @@ pub struct PortChange {
     /// Whether the switch must clear the addresses that it learned on the port, although the port does not
     /// change.
     pub forgets: bool,
-    /// See [`crate::ObservedPort::needs_reset`].
+    /// Whether to reset the columns that can stop frames; see [`crate::ObservedPort::needs_reset`].
     pub resets: bool,
     /// The next mode of the bond, if it changes; never [`BondMode::Other`].
     pub mode: Option<BondMode>,
@@ -201,7 +202,7 @@ pub struct PortChange {
     /// Members that the port gains.
     pub add_tunnels: Vec<Tunnel>,
     pub adds_patch: bool,
-    /// Whether it gains an [announcer](crate::ObservedPort::announcer).
+    /// Whether the port gains an [announcer](crate::ObservedPort::announcer).
     pub announces: bool,
     pub beacon: Option<Beacon>,
     /// Members that the port loses, by row and name. One may be taken off here and given to another port

@@ -85,11 +85,11 @@ pub enum StoredFence {
 /// The outcome of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// All of it happened.
+    /// The host has applied the whole transaction.
     Applied,
     /// The fence condition failed: the host stores another fence. Nothing happened.
     Fenced,
-    /// The host refused it for the reason given. Nothing happened.
+    /// The host refused the transaction for the reason given. Nothing happened.
     Rejected(String),
     /// No answer: the transaction may have been applied, or may still be. Read the host again.
     Unknown(String),

@@ -37,7 +37,7 @@ pub struct ObservedFirewall {
     pub patch: Option<u32>,
     /// The OpenFlow ports of [`ObservedBridge::guests`] that the switch has opened.
     pub ofports: BTreeMap<String, u32>,
-    /// Those of them that do not pass all VLANs unchanged.
+    /// The VLAN settings of the guests' ports that do not pass all VLANs unchanged, by port name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub vlans: BTreeMap<String, PortVlans>,
     pub tunnel_bridge: Option<TunnelBridge>,
@@ -80,19 +80,23 @@ pub struct ControllerChange {
     pub step: ControllerStep,
 }
 
-/// OVSDB can't delete flows. But a switch replaces them with `NORMAL` when a bridge stops being secure.
+/// A step in setting up or removing a firewall on a bridge.
+///
+/// Removal takes two steps, since OVSDB can't delete flows. But a switch replaces them with `NORMAL` when a
+/// bridge stops being secure.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ControllerStep {
     /// Marks the bridge, and makes it call the controller, if there is one.
     Attach { controller: Option<String>, datapath_id: u64, is_secure: bool },
     /// Removes the controller, and makes the bridge secure.
     Detach,
-    /// Ends that, and removes the mark. The switch must have applied the step before.
+    /// Ends the secure fail mode, and removes the firewall's mark. The switch must have applied
+    /// [`Self::Detach`] before.
     Release,
 }
 
 impl ObservedFirewall {
-    /// A bridge that only has the mark.
+    /// A bridge that has the firewall's mark, and none of its other settings.
     pub fn of(bridge: RowUuid) -> Self {
         Self {
             bridge,
@@ -154,17 +158,17 @@ impl ObservedHost {
 
 /// `asf` and the network's id in base 36.
 pub fn tunnel_bridge_name(network: NetworkId) -> String {
-    TUNNEL_BRIDGE.chars().chain(base36(network.0)).collect()
+    TUNNEL_BRIDGE_PREFIX.chars().chain(base36(network.0)).collect()
 }
 
 pub fn is_tunnel_bridge(network: NetworkId, name: &str) -> bool {
-    name.strip_prefix(TUNNEL_BRIDGE).is_some_and(|id| id.chars().eq(base36(network.0)))
+    name.strip_prefix(TUNNEL_BRIDGE_PREFIX).is_some_and(|id| id.chars().eq(base36(network.0)))
 }
 
-const TUNNEL_BRIDGE: &str = "asf";
+const TUNNEL_BRIDGE_PREFIX: &str = "asf";
 
-/// How a bridge introduces itself. The switch would derive an id from a MAC address, which may change with
-/// the VMs, or be the same on several hosts.
+/// The OpenFlow datapath id by which a bridge introduces itself. The switch would derive one from a MAC
+/// address, which may change with the VMs, or be the same on several hosts.
 pub fn datapath_id(host: HostId, network: NetworkId) -> u64 {
     u64::from(host.0) << 32 | u64::from(network.0)
 }

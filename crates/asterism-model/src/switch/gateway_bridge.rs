@@ -23,6 +23,7 @@ use crate::{
 
 const BRIDGE_PREFIX: &str = "asg";
 
+/// `asg` and the trunk's id in base 36.
 pub fn gateway_bridge_name(trunk: NetworkId) -> String {
     BRIDGE_PREFIX.chars().chain(base36(trunk.0)).collect()
 }
@@ -32,6 +33,7 @@ pub fn trunk_of_gateway_bridge(name: &str) -> Option<NetworkId> {
     from_base36(name.strip_prefix(BRIDGE_PREFIX)?).map(NetworkId).filter(|id| is_trunk(*id))
 }
 
+/// Identifies the branch from a trunk's gateway bridge to the VLAN of one member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BranchId {
     pub trunk: NetworkId,
@@ -39,7 +41,8 @@ pub struct BranchId {
 }
 
 impl BranchId {
-    /// Those of the patch and the VLAN port. Both change with the trunk, like the names of a link.
+    /// The names of the branch's patch and of its VLAN port. Both change with the trunk, like the names of a
+    /// link.
     pub fn names(self) -> [CompactString; 2] {
         ["ag", "av"].map(|prefix| {
             prefix.chars().chain(base36(self.member.0)).chain(['-']).chain(base36(self.trunk.0)).collect()
@@ -57,7 +60,7 @@ impl BranchId {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct TrunkGateways {
     pub bridge: Option<GatewayBridge>,
-    /// By member.
+    /// The branch of each member network.
     pub branches: BTreeMap<NetworkId, Branch>,
 }
 
@@ -66,7 +69,7 @@ pub struct TrunkGateways {
 pub struct GatewayBridge {
     pub row: RowUuid,
     pub datapath_type: String,
-    /// Whether it passes all frames between the trunk and correct branches.
+    /// Whether the bridge passes all frames between the trunk and correct branches.
     pub is_correct: bool,
     pub foreign_ports: usize,
 }
@@ -74,21 +77,22 @@ pub struct GatewayBridge {
 /// The ports on a host that have the names of a branch.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Branch {
-    /// Correct or not.
+    /// The branch's ports, whether they are correct or not.
     pub ends: Vec<PortRemoval>,
     /// The interface in the gateway bridge, if its port is correct.
     pub patch: Option<RowUuid>,
-    /// Set if that end is correct.
+    /// The port in the site's bridge, if it is correct.
     pub vlan_port: Option<VlanPort>,
     /// See [`crate::ObservedPort::has_beacon`].
     pub has_beacon: bool,
-    /// Whether `Bridge.flood_vlans` has its tag. A toolstack restart clears that column.
+    /// Whether `Bridge.flood_vlans` has the member's tag. A toolstack restart clears that column.
     pub is_flooded: bool,
 }
 
+/// A change of a trunk's gateway bridge, or of one of its branches.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum GatewayBridgeChange {
-    /// It comes before its branches.
+    /// Adds the bridge. This change comes before those that add its branches.
     AddBridge {
         trunk: NetworkId,
         datapath: Datapath,
@@ -104,20 +108,21 @@ pub enum GatewayBridgeChange {
 }
 
 impl ObservedHost {
-    /// By member.
+    /// The branches of a trunk, each with its member network.
     pub fn branches(&self, trunk: NetworkId) -> impl Iterator<Item = (NetworkId, &Branch)> {
         let branches = self.trunk_gateways.get(&trunk).into_iter().flat_map(|shown| &shown.branches);
         branches.map(|(member, branch)| (*member, branch))
     }
 
-    /// The VLAN ports that the patch of these tunnels leads to, by network.
+    /// The VLAN ports that the patch of `owner` leads to, by network. `owner` is a trunk, or a network with
+    /// its own tunnels.
     pub fn vlan_ports_of(&self, owner: NetworkId) -> impl Iterator<Item = (NetworkId, &VlanPort)> {
         let connected = self.branches(owner).filter(|(_, branch)| branch.patch.is_some());
         let shared = connected.filter_map(|(member, branch)| Some((member, branch.vlan_port.as_ref()?)));
         self.vlan_ports.get(&owner).map(|port| (owner, port)).into_iter().chain(shared)
     }
 
-    /// The VLAN port of one network that uses these tunnels.
+    /// The VLAN port of one network that uses the tunnels of `owner`.
     pub fn vlan_port(&self, owner: NetworkId, network: NetworkId) -> Option<&VlanPort> {
         self.vlan_ports_of(owner).find_map(|(id, port)| (id == network).then_some(port))
     }

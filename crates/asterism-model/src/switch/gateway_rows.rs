@@ -41,24 +41,25 @@ pub struct SiteBridge {
     pub name: String,
     /// `Bridge.datapath_type`.
     pub datapath_type: String,
-    /// Whether it forwards BPDUs, or runs spanning tree.
+    /// Whether the bridge forwards BPDUs, or runs spanning tree.
     pub accepts_bpdus: bool,
     /// Whether `fail_mode` is `secure`. It then forwards only by flows, which OVSDB does not show.
     #[serde(default)]
     pub is_secure: bool,
     pub nics: Vec<SiteInterface>,
-    /// Its internal interfaces. XCP-ng's bridge for a VLAN is listed here too: Open vSwitch stores such a
-    /// "fake bridge" as a tagged internal port of its parent.
+    /// The bridge's internal interfaces. XCP-ng's bridge for a VLAN is listed here too: Open vSwitch stores
+    /// such a "fake bridge" as a tagged internal port of its parent.
     pub internals: Vec<SiteInterface>,
 }
 
 impl SiteBridge {
-    /// The NICs that carry a VLAN. One with a native VLAN has no VLAN 0.
+    /// The NICs that carry a VLAN. A NIC with a native VLAN has no VLAN 0.
     pub fn nics_of(&self, tag: u16) -> impl Iterator<Item = &SiteInterface> {
         let nics = self.nics.iter().filter(move |nic| tag != 0 || nic.tag == 0);
         nics.filter(move |nic| nic.vlans.is_empty() || nic.vlans.contains(&tag))
     }
 
+    /// Whether a NIC that carries the VLAN is up, or has not reported its link yet.
     pub fn has_link(&self, tag: u16) -> bool {
         self.nics_of(tag).any(|nic| nic.is_up != Some(false))
     }
@@ -70,12 +71,13 @@ pub struct SiteInterface {
     pub name: String,
     /// `Port.tag`; 0 without one.
     pub tag: u16,
-    /// The VLANs that it carries; empty for all.
+    /// The VLANs that the interface carries; empty for all.
     pub vlans: BTreeSet<u16>,
-    /// `None` until the switch has reported it.
+    /// The link state; `None` until the switch has reported it.
     pub is_up: Option<bool>,
     pub mtu: Option<u16>,
-    /// Why the switch may not forward through it, although it has a carrier. Continues its name.
+    /// Why the switch may not forward through the interface, although its link is up. The text follows the
+    /// interface's name in a sentence: "has no LACP partner".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hindrance: Option<String>,
 }
@@ -96,15 +98,17 @@ pub struct VlanPlace {
     pub tag: u16,
 }
 
+/// The name of a gateway's patch: `ag` and the network's id in base 36.
 pub fn patch_name(network: NetworkId) -> CompactString {
     "ag".chars().chain(base36(network.0)).collect()
 }
 
+/// The name of a gateway's VLAN port: `av` and the network's id in base 36.
 pub fn vlan_port_name(network: NetworkId) -> CompactString {
     "av".chars().chain(base36(network.0)).collect()
 }
 
-/// See [`crate::ObservedPort::announcer`].
+/// The name of an [announcer](crate::ObservedPort::announcer): `an` and the network's id in base 36.
 pub fn announcer_name(network: NetworkId) -> CompactString {
     "an".chars().chain(base36(network.0)).collect()
 }

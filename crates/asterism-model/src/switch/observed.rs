@@ -55,7 +55,7 @@ pub struct ObservedHost {
     pub lacks_protected_ports: bool,
     /// Whether the host reports an active guard, and its Open vSwitch can mark packets for it.
     pub guard: Guard,
-    /// The name in its certificate for IPsec, if it has one.
+    /// The name in the host's certificate for IPsec, if it has one.
     pub certificate: Option<Name>,
     /// The IPsec daemon, if the host reports it.
     #[serde(default)]
@@ -72,25 +72,27 @@ pub struct ObservedHost {
     pub foreign_tunnels: BTreeSet<ForeignTunnel>,
     /// Our bridges, bridges that a pool created for our networks, and foreign bridges with a port of ours.
     pub bridges: BTreeMap<RowUuid, Shared<ObservedBridge>>,
-    /// Other bridges that a pool made: what an adopted network is found on.
+    /// The other bridges that a pool made. A network that may be adopted is found on one of them.
     pub pool_bridges: BTreeMap<RowUuid, PoolBridge>,
     /// The bridges on which a gateway may find its VLAN.
     #[serde(default)]
     pub site_bridges: BTreeMap<RowUuid, SiteBridge>,
+    /// The VLAN port of each gateway whose network has its own tunnels.
     #[serde(default)]
     pub vlan_ports: BTreeMap<NetworkId, VlanPort>,
-    /// By trunk. Their rows are not listed in `bridges` or `vlan_ports`.
+    /// The gateway bridge and the branches of each trunk. These rows are not listed in `bridges` or
+    /// `vlan_ports`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub trunk_gateways: BTreeMap<NetworkId, TrunkGateways>,
-    /// Ordered by id. Their ports are not listed in `bridges`.
+    /// The probes of gateways' VLANs, ordered by id. Their ports are not listed in `bridges`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub vlan_probes: Vec<ObservedProbe>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub probe_bridge: Option<ProbeBridge>,
-    /// Its ports are not listed in `bridges`.
+    /// The bridge for test packets. Its ports are not listed in `bridges`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path_bridge: Option<ObservedPathBridge>,
-    /// By member. Their ports are not listed in `bridges`.
+    /// The link of each member network to its trunk. These ports are not listed in `bridges`.
     #[serde(default)]
     pub trunk_links: Shared<BTreeMap<NetworkId, TrunkLink>>,
     #[serde(default)]
@@ -163,7 +165,7 @@ impl ForeignTunnel {
     }
 }
 
-/// JSON keys must be strings.
+/// Serializes a map whose keys are pairs as a list, since JSON keys must be strings.
 mod pairs {
     use std::collections::BTreeMap;
 
@@ -191,8 +193,8 @@ pub struct ObservedBridge {
     pub owner: BridgeOwner,
     /// `Bridge.datapath_type`; empty means `system`.
     pub datapath_type: String,
-    /// Whether it waits for a controller, and has none (`fail_mode` and `controller`): it forwards nothing
-    /// then, and BFD stays up.
+    /// Whether the bridge waits for a controller, and has none (`fail_mode` and `controller`). It forwards
+    /// nothing then, and BFD stays up.
     #[serde(default)]
     pub is_secure: bool,
     #[serde(default)]
@@ -230,7 +232,7 @@ pub struct BridgeSettings {
     pub trunks: BTreeSet<String>,
 }
 
-/// Whether an id is a number, as in Proxmox VE. That of a VM is unique only in its pool, and that of an
+/// Whether an id is a number, as in Proxmox VE. Such an id of a VM is unique only in its pool, and that of an
 /// interface only in its VM.
 pub fn is_local_id(id: &str) -> bool {
     id.parse::<u32>().is_ok()
@@ -255,10 +257,10 @@ pub struct ObservedPort {
     /// The interface that a bond forwards over, by name: that whose `Interface.mac_in_use` is
     /// `Port.bond_active_slave`. `None` for a plain port, and where the switch does not say.
     pub active: Option<CompactString>,
-    /// Whether it is a bond that uses no member, although one of its tunnels works.
+    /// Whether the port is a bond that uses no member, although one of its tunnels works.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_stopped: bool,
-    /// Without the patch and the announcer.
+    /// The port's tunnels. The patch and the announcer are not among them.
     pub interfaces: Shared<BTreeMap<RowUuid, ObservedInterface>>,
     /// A correct patch to a [gateway](crate::gateway)'s VLAN.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -274,12 +276,12 @@ pub struct ObservedPort {
 }
 
 impl ObservedPort {
-    /// The number of its interfaces that can carry frames.
+    /// The number of the port's interfaces that can carry frames.
     pub fn members(&self) -> usize {
         self.interfaces.len() + usize::from(self.patch.is_some())
     }
 
-    /// Whether it sends into a gateway's VLAN.
+    /// Whether the port sends into a gateway's VLAN.
     pub fn uses_patch(&self) -> bool {
         self.patch.is_some() && (self.interfaces.is_empty() || self.active == self.network.map(patch_name))
     }
@@ -314,10 +316,10 @@ pub enum BfdState {
     Unreported,
     /// The session was never up: the switch has started it a moment ago, or the other end is not there yet.
     Unknown,
-    /// It was up, and `state` is `down`, `init` or `admin_down`.
+    /// The session was up, and `state` is `down`, `init` or `admin_down`.
     Down,
-    /// It is up, and the peer says that frames are not to be sent this way (`forwarding` is false: RFC 5880
-    /// §4.1, diagnostic 6, concatenated path down).
+    /// The session is up, and the peer says that frames are not to be sent this way (`forwarding` is false:
+    /// RFC 5880 §4.1, diagnostic 6, concatenated path down).
     Drained,
     Up,
 }
@@ -331,7 +333,7 @@ pub struct PoolBridge {
     pub ports: BTreeMap<RowUuid, PluginPort>,
 }
 
-/// Schema: `Port` with its one interface, a tunnel that Xen Orchestra's plugin made, as it seems.
+/// Schema: `Port` with its one interface: a tunnel that appears to be from Xen Orchestra's plugin.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PluginPort {
     pub name: String,

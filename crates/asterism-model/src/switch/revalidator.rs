@@ -17,15 +17,17 @@ pub const LEAST_MS: u32 = 100;
 /// The default of Open vSwitch.
 pub const DEFAULT_MS: u32 = 500;
 
-/// What a host's root row has.
+/// A host's `max-revalidator`, as its `Open_vSwitch` row has it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Revalidator {
-    /// As it is written, which may not be a number.
+    /// The text in the row, which may not be a number.
     pub value: Option<String>,
+    /// Whether the row has [`REVALIDATOR_MARK`].
     pub is_marked: bool,
 }
 
-/// None of these replaces or removes a value that an administrator has written since the picture.
+/// A change of a host's `max-revalidator`. No change replaces or removes a value that an administrator has
+/// written since the picture.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RevalidatorChange {
     /// Writes [`LEAST_MS`] and the mark, unless the host has a value.
@@ -52,7 +54,8 @@ impl Revalidator {
         written.filter(|ms| *ms >= LEAST_MS).unwrap_or(DEFAULT_MS)
     }
 
-    /// The change towards a host that should have a value, or none of ours.
+    /// The change that the host needs, if any. `is_wanted` says whether it should have a value; if not, only
+    /// the leader's own value is removed.
     pub fn change(&self, is_wanted: bool) -> Option<RevalidatorChange> {
         if self.is_ours() {
             (!is_wanted).then_some(RevalidatorChange::Remove)

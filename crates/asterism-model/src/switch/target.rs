@@ -39,7 +39,7 @@ pub struct HostTarget {
     /// The revision of the state that this was derived from; it goes into the fence.
     pub revision: u64,
     pub bridges: BTreeMap<NetworkId, TargetBridge>,
-    /// Whether it should have a value for [`max-revalidator`](crate::revalidator).
+    /// Whether the host should have a value for [`max-revalidator`](crate::revalidator).
     pub needs_revalidator: bool,
 }
 
@@ -59,11 +59,12 @@ pub struct TargetBridge {
     pub forwards_bpdus: bool,
     /// Where the patch of its uplink port leads: to one VLAN for each network that uses these tunnels.
     pub vlans: Vec<TargetVlan>,
+    /// The [probes](crate::vlan_probe) of a gateway's VLAN that this host takes part in.
     pub probes: Option<Box<TargetProbes>>,
     /// The [trunk](crate::trunk) that the bridge has a link to. It has no ports then.
     pub trunk: Option<NetworkId>,
     pub firewall: Option<TargetFirewall>,
-    /// By name.
+    /// The bridge's tunnel ports, by name.
     pub ports: BTreeMap<CompactString, TargetPort>,
 }
 
@@ -86,7 +87,7 @@ pub struct BridgeAdoption {
     pub uuid: XapiUuid,
     /// The plugin's uuid of the private network.
     pub plugin: XapiUuid,
-    /// The ports get the plugin's keys back, and then lose ours.
+    /// Whether the network is being handed back. The ports get the plugin's keys back, and then lose ours.
     pub is_releasing: bool,
     /// All tunnels of the host, including those that must wait for other hosts. Ports of the plugin with one
     /// of these tunnels are taken over or kept, all others are removed.
@@ -103,9 +104,9 @@ pub struct TargetPort {
     /// The name for a new port. An existing port is identified by its tunnels.
     pub name: CompactString,
     pub role: PortRole,
-    /// By preference, the active one first. Empty only if the port has a patch.
+    /// The port's tunnels by preference, the active one first. Empty only if the port has a patch.
     pub tunnels: Vec<Tunnel>,
-    /// Whether the [gateway](crate::gateway)'s patch is its last member. Only an uplink port has one.
+    /// Whether the [gateway](crate::gateway)'s patch is the port's last member. Only an uplink port has one.
     pub has_patch: bool,
 }
 
@@ -115,7 +116,7 @@ impl TargetPort {
         Self { name: tunnel.name.clone(), role, tunnels: vec![tunnel], has_patch: false }
     }
 
-    /// The number of its interfaces.
+    /// The number of the port's interfaces.
     pub fn members(&self) -> usize {
         self.tunnels.len() + usize::from(self.has_patch)
     }
@@ -140,7 +141,9 @@ pub enum BondMode {
 /// there are wrong from then on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PortRole {
+    /// The tunnels toward the root.
     Uplink,
+    /// A tunnel away from the root.
     Downlink,
     /// A tunnel of a mesh.
     Direct,
@@ -219,7 +222,7 @@ impl Tunnel {
         self.options().collect()
     }
 
-    /// Whether `Interface.options` has just this content.
+    /// Whether an observed `Interface.options` has exactly this tunnel's options.
     pub fn is_shown_by(&self, options: &TextMap) -> bool {
         options.consists_of(self.options())
     }
@@ -229,7 +232,7 @@ impl Tunnel {
         self.bfd.iter().flat_map(Bfd::pairs).collect()
     }
 
-    /// Whether `Interface.bfd` has just this content.
+    /// Whether an observed `Interface.bfd` has exactly this tunnel's BFD settings.
     pub fn has_bfd(&self, column: &TextMap) -> bool {
         self.bfd.map_or(column.is_empty(), |bfd| column.consists_of(bfd.pairs()))
     }
@@ -250,7 +253,7 @@ impl Tunnel {
             && options.get("local_ip").is_none_or(|local| self.local_ip.is_written_as(local))
     }
 
-    /// Ordered by key.
+    /// The content of `Interface.options`, ordered by key.
     fn options(&self) -> impl Iterator<Item = Pair<'_>> {
         let [mark, secret, name]: [Option<Pair<'_>>; 3] = match &self.protection {
             Protection::None => [None; 3],

@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Ends each key and each value. OVSDB does not allow this character in texts.
-const END: char = '\0';
+const TERMINATOR: char = '\0';
 
 /// A few pairs of texts in one allocation, ordered by key. A leader holds two such maps for each tunnel of
 /// each host; with trees of strings, comparing a host mostly waits for memory.
@@ -51,20 +51,21 @@ impl TextMap {
         *self = Self::default();
     }
 
-    /// Whether it has exactly these pairs, which are ordered by key. Allocates nothing.
+    /// Whether the map has exactly these pairs, which are ordered by key. Allocates nothing.
     pub(crate) fn consists_of<'a>(&self, mut pairs: impl Iterator<Item = Pair<'a>>) -> bool {
         let rest = pairs.try_fold(&*self.0, |rest, (key, value)| {
-            let mut rest = rest.strip_prefix(key)?.strip_prefix(END)?;
+            let mut rest = rest.strip_prefix(key)?.strip_prefix(TERMINATOR)?;
             value.is_written_as(take_text(&mut rest)?).then_some(rest)
         });
         rest.is_some_and(str::is_empty)
     }
 }
 
-/// Faster than `split_once` for such short texts.
+/// Takes the next key or value off the front of `rest`. This is faster than `split_once` for such short
+/// texts.
 fn take_text<'a>(rest: &mut &'a str) -> Option<&'a str> {
-    let (text, after) = rest.split_at(rest.bytes().position(|byte| char::from(byte) == END)?);
-    *rest = after.strip_prefix(END)?;
+    let (text, after) = rest.split_at(rest.bytes().position(|byte| char::from(byte) == TERMINATOR)?);
+    *rest = after.strip_prefix(TERMINATOR)?;
     Some(text)
 }
 
@@ -75,8 +76,12 @@ impl<K: Display + Ord, V: Display> FromIterator<(K, V)> for TextMap {
         for text in
             BTreeMap::from_iter(pairs).iter().flat_map(|(key, value)| [key.to_string(), value.to_string()])
         {
-            all.push_str(&if text.contains(END) { text.replace(END, "\u{fffd}") } else { text });
-            all.push(END);
+            all.push_str(&if text.contains(TERMINATOR) {
+                text.replace(TERMINATOR, "\u{fffd}")
+            } else {
+                text
+            });
+            all.push(TERMINATOR);
         }
         Self(all.as_str().into())
     }
@@ -104,8 +109,8 @@ impl fmt::Debug for TextMap {
 pub(crate) trait ColumnValue: Display {
     /// Equal to `self.to_string() == text`, and faster.
     fn is_written_as(&self, text: &str) -> bool {
-        let mut left = Left(text);
-        write!(left, "{self}").is_ok() && left.0.is_empty()
+        let mut matcher = PrefixMatcher(text);
+        write!(matcher, "{self}").is_ok() && matcher.0.is_empty()
     }
 }
 
@@ -143,9 +148,9 @@ impl ColumnValue for IpAddr {
 }
 
 /// A writer that strips what is written from the front of a text, and fails on a mismatch.
-struct Left<'a>(&'a str);
+struct PrefixMatcher<'a>(&'a str);
 
-impl fmt::Write for Left<'_> {
+impl fmt::Write for PrefixMatcher<'_> {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         self.0 = self.0.strip_prefix(text).ok_or(fmt::Error)?;
         Ok(())

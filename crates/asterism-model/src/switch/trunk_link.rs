@@ -14,7 +14,7 @@ use crate::{
 /// How many VLAN tags a switch handles.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum Qinq {
-    /// It can't add a tag to any frame: `vlan_mode=dot1q-tunnel` came with Open vSwitch 2.8.
+    /// The switch can't add a tag to any frame: `vlan_mode=dot1q-tunnel` came with Open vSwitch 2.8.
     Missing,
     /// Tagged frames of guests do not cross shared tunnels.
     #[default]
@@ -23,12 +23,13 @@ pub enum Qinq {
     TwoTags,
 }
 
-/// The ports on a host that have the names of a network's link.
+/// The ports on a host that have the names of a network's link. A link is a pair of patch ports between the
+/// network's bridge and the bridge with its tunnels.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct TrunkLink {
     pub ends: Vec<LinkEnd>,
-    /// The trunk that it leads to, if both ends exist and are correct. For a
-    /// [tunnel bridge](crate::firewall_rows), this is the network itself.
+    /// The trunk that the link leads to, if both ends exist and are correct. For a [tunnel
+    /// bridge](crate::firewall_rows), this is the network itself.
     pub trunk: Option<NetworkId>,
 }
 
@@ -48,16 +49,16 @@ impl Side {
     /// The name of this end. Both names change with the trunk: if a patch port stays while its peer moves to
     /// another bridge, Open vSwitch often leaves the two unconnected.
     pub fn name(self, member: NetworkId, trunk: NetworkId) -> CompactString {
-        self.letters().chars().chain(base36(member.0)).chain(['-']).chain(base36(trunk.0)).collect()
+        self.name_prefix().chars().chain(base36(member.0)).chain(['-']).chain(base36(trunk.0)).collect()
     }
 
     /// Whether this end of a link to any trunk has that name.
     pub fn is_named(self, member: NetworkId, name: &str) -> bool {
-        let ids = name.strip_prefix(self.letters()).and_then(|ids| ids.split_once('-'));
+        let ids = name.strip_prefix(self.name_prefix()).and_then(|ids| ids.split_once('-'));
         ids.and_then(|(member, _trunk)| from_base36(member)) == Some(member.0)
     }
 
-    fn letters(self) -> &'static str {
+    fn name_prefix(self) -> &'static str {
         if self == Self::Member { "am" } else { "aq" }
     }
 }

@@ -26,7 +26,7 @@ use crate::state::{cluster::level::FeatureLevel, networks::network::Encapsulatio
 #[strum(serialize_all = "lowercase", const_into_str)]
 pub enum TunnelKind {
     Vxlan,
-    /// The kernel has it over IPv4 alone.
+    /// GRE. The kernel's datapath has this type over IPv4 alone.
     Gre,
     /// GRE over IPv6 (Open vSwitch 2.10 and later).
     Ip6Gre,
@@ -34,6 +34,8 @@ pub enum TunnelKind {
 }
 
 impl TunnelKind {
+    /// The interface type for an encapsulation on one host.
+    ///
     /// A switch in userspace has `gre` over either version of IP, and gives all GRE that it receives to one
     /// of both kinds. Versions before [`FeatureLevel::GRE_OVER_IPV6`] would write `gre` everywhere.
     pub fn of(encapsulation: Encapsulation, local: IpAddr, datapath: Datapath, level: FeatureLevel) -> Self {

@@ -21,8 +21,10 @@ use crate::{
     },
 };
 
+/// The name of the bridge with the session ends of all probes.
 pub const PROBE_BRIDGE: &str = "asterism-probe";
 
+/// Identifies a probe on one host: the gateway's network, and the host at the other end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ProbeId {
     pub network: NetworkId,
@@ -30,7 +32,7 @@ pub struct ProbeId {
 }
 
 impl ProbeId {
-    /// Those of the site end and the session end.
+    /// The port names of the site end and of the session end.
     pub fn names(self) -> [CompactString; 2] {
         ["ap", "ab"].map(|prefix| {
             prefix.chars().chain(base36(self.network.0)).chain(['-']).chain(base36(self.peer.0)).collect()
@@ -80,7 +82,7 @@ pub struct ObservedProbe {
     pub id: ProbeId,
     /// The site end and the session end, correct or not.
     pub ends: [Option<PortRemoval>; 2],
-    /// Set if the site end is correct.
+    /// The VLAN that the site end is in, if that port is correct.
     pub place: Option<VlanPlace>,
     /// `Interface.bfd`, if the session end is otherwise correct.
     pub session: Option<TextMap>,
@@ -92,6 +94,7 @@ impl ObservedProbe {
         Self { id, ends: [None, None], place: None, session: None, state: BfdState::Unreported }
     }
 
+    /// Whether both probes have the same rows, whatever their BFD states.
     pub fn has_rows_of(&self, other: &Self) -> bool {
         (&self.ends, &self.place, &self.session) == (&other.ends, &other.place, &other.session)
     }
@@ -107,9 +110,10 @@ pub struct ProbeBridge {
     pub is_empty: bool,
 }
 
+/// A change of the [`PROBE_BRIDGE`], or a new end of a probe.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProbeChange {
-    /// It comes first.
+    /// Adds the bridge. This change comes before those that add ends.
     AddBridge {
         datapath_type: String,
     },

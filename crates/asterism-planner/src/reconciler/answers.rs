@@ -6,8 +6,8 @@ use asterism_model::{HostId, Operation, Refusal};
 
 use super::{
     Reconciler,
-    base::{Action, ProposalOutcome, Report},
-    hosts::Stale,
+    base::{Action, ProposalOutcome, ReportKey},
+    hosts::StaleComparison,
 };
 use crate::base::{scope::Scope, tick::Tick};
 
@@ -25,14 +25,14 @@ impl Reconciler {
         } else if let Operation::RecordPoolReport { pool, report, .. } = operation {
             self.pools.take_trust_outcome(&self.context, *pool, *report, &outcome, now);
         } else if let Operation::LimitBfd { .. } | Operation::SetBfdMultiplier { .. } = operation {
-            // It is proposed again later if necessary.
-        } else if let Some(report) = Report::of(operation) {
+            // `overload` proposes the setting again later if necessary.
+        } else if let Some(report) = ReportKey::of(operation) {
             if outcome != ProposalOutcome::Applied {
-                self.outbox.proposals.hold_report(report, now + self.context.settings.pause(2));
+                self.outbox.proposals.block_report_until(report, now + self.context.settings.pause(2));
             }
-        } else if is_question(operation) {
-            let hosts = self.outbox.proposals.take_question();
-            self.take_answer(hosts, is_accepted, now);
+        } else if is_leadership_check(operation) {
+            let hosts = self.outbox.proposals.take_leadership_check();
+            self.take_leadership_answer(hosts, is_accepted, now);
         } else if is_accepted {
             self.outbox.proposals.await_state(self.context.state.revision());
             self.planning.schedule(now);
@@ -42,14 +42,14 @@ impl Reconciler {
         }
     }
 
-    /// Handles the answer to whether we still lead. If confirmed, hosts without a fence are claimed; if
-    /// unanswered, the question is repeated for them.
-    fn take_answer(&mut self, hosts: BTreeSet<HostId>, is_confirmed: bool, now: Tick) {
+    /// Handles the result of a leadership check. If we still lead, the hosts that waited for it are claimed.
+    /// Otherwise the check is repeated for them.
+    fn take_leadership_answer(&mut self, hosts: BTreeSet<HostId>, is_confirmed: bool, now: Tick) {
         for host in hosts {
             let Some(lane) = self.lanes.get_mut(host) else { continue };
             if is_confirmed {
                 lane.confirm(now);
-                self.context.losses.confirm(host);
+                self.context.lost_changes.confirm(host);
             } else {
                 lane.retry_claim(now + self.context.settings.shortest_pause);
             }
@@ -65,16 +65,18 @@ impl Reconciler {
         for report in expired.reports {
             match report {
                 // Each step looks for these.
-                Report::Release(_) | Report::Binding(_) => {}
-                Report::End(host) => self.lanes.invalidate(Stale::Networks(host, Scope::All)),
-                Report::Uplinks(host) | Report::ProtectedPorts(host) | Report::Guard(host) => {
+                ReportKey::NetworkRelease(_) | ReportKey::GatewayBinding(_) => {}
+                ReportKey::HostRemoval(host) => {
+                    self.lanes.invalidate(StaleComparison::Networks(host, Scope::All))
+                }
+                ReportKey::Uplinks(host) | ReportKey::ProtectedPorts(host) | ReportKey::Guard(host) => {
                     self.outbox.report_abilities(&self.context, host, self.lanes.picture(host), now)
                 }
             }
         }
-        self.take_answer(expired.unanswered, false, now);
-        if self.outbox.proposals.ask(&self.context.settings, now) {
-            // It changes nothing, and is refused unless we lead.
+        self.take_leadership_answer(expired.unanswered, false, now);
+        if self.outbox.proposals.start_leadership_check(&self.context.settings, now) {
+            // An empty topology changes nothing, and the log refuses it unless we lead.
             self.outbox.push(Action::Propose(Operation::AdoptTopology {
                 epoch: self.context.leadership.epoch,
                 based_on: self.context.state.revision(),
@@ -85,6 +87,6 @@ impl Reconciler {
 }
 
 /// Whether the operation only asks if we still lead: a topology without changes.
-fn is_question(operation: &Operation) -> bool {
+fn is_leadership_check(operation: &Operation) -> bool {
     matches!(operation, Operation::AdoptTopology { changes, .. } if changes.is_empty())
 }

@@ -22,7 +22,7 @@ use crate::{
 
 /// Gives each tunnel of a target the addresses that work with its other end. Returns the peers of those that
 /// need further steps.
-pub fn follow_peers(lanes: &Lanes, picture: &Picture, target: &mut HostTarget) -> Peers {
+pub fn step_bfd_addresses(lanes: &Lanes, picture: &Picture, target: &mut HostTarget) -> Peers {
     let (host, mut waiting) = (target.host, Peers::new());
     for (&network, bridge) in &mut target.bridges {
         let (view, is_adopted) = (View { picture, network }, bridge.adoption.is_some());
@@ -60,7 +60,8 @@ pub fn follow_peers(lanes: &Lanes, picture: &Picture, target: &mut HostTarget) -
     waiting
 }
 
-/// Goes as far as the other end allows. It never goes back, so that two ends can't chase each other.
+/// The next addresses of one end: as near to `wanted` as the other end allows. An end never goes back, so
+/// that two ends can't chase each other.
 fn step(own: Option<BfdAddresses>, other: BfdAddresses, wanted: BfdAddresses) -> BfdAddresses {
     let sends_to = match other.accepts {
         BfdFilter::Only(address) if own.is_none_or(|own| own.sends_to != wanted.sends_to) => address,

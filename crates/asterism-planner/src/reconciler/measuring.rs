@@ -12,7 +12,7 @@ use asterism_model::{
 
 use super::{
     base::{Action, Context, Outbox},
-    hosts::{Lanes, Seen, Stale},
+    hosts::{Lanes, PictureUpdate, StaleComparison},
 };
 use crate::{
     base::{tick::Tick, timing},
@@ -22,26 +22,29 @@ use crate::{
     },
 };
 
+/// The results of test packets, and the schedule of their rounds.
 #[derive(Default)]
 pub struct Measuring {
     pub table: Arc<PathTable>,
-    /// `None` if the state does not want the measurement.
+    /// The tunnel key of test packets. `None` if the state does not want the measurement.
     key: Option<Vni>,
-    /// The hosts whose bridge is connected. That can outlast the table.
+    /// The hosts whose bridge for test packets is connected to the leader. A connection can outlast `table`.
     connected: BTreeSet<HostId>,
     /// The round that waits for its result.
     running: Option<Arc<Round>>,
+    /// When the next regular round of tests is due.
     next_regular: Tick,
     /// When to follow the state, draw conclusions, and look for due tests.
     next_step: Option<Tick>,
 }
 
-/// What a step has changed.
+/// What [`Measuring::step`] has changed, and so whether a new plan is needed.
 #[derive(PartialEq, Eq)]
-pub enum Learned {
+pub enum MeasuringOutcome {
     Nothing,
     /// A move that waits for test packets may continue.
     Results,
+    /// The health of hosts or paths may have changed, so roles may have to move.
     Health,
 }
 
@@ -58,7 +61,7 @@ impl Measuring {
             let is_concerned = |it: &ObservedHost| it.callback.is_some() || it.path_bridge.is_some();
             for host in lanes.hosts() {
                 if lanes.picture(host).is_some_and(|it| is_concerned(it)) {
-                    lanes.invalidate(Stale::PathBridge(host));
+                    lanes.invalidate(StaleComparison::PathBridge(host));
                 }
             }
         }
@@ -70,22 +73,25 @@ impl Measuring {
         self.schedule(now + timing::SURVEY_DELAY);
     }
 
-    /// A path may begin to work long after it was asked for, as with IPsec or a host that was away.
-    pub fn observe(&mut self, state: &NetworkState, lanes: &mut Lanes, seen: Seen<'_>) {
+    /// Follows a host's bridge for test packets, and asks again for missing results when a tunnel comes up. A
+    /// path may begin to work long after its test was asked for, as with IPsec or a host that was away.
+    pub fn observe(&mut self, state: &NetworkState, lanes: &mut Lanes, update: PictureUpdate<'_>) {
         let differs = |before: &Picture| {
-            before.path_bridge != seen.picture.path_bridge
-                || before.callback != seen.picture.callback
-                || before.callback.is_some() && before.foreign_tunnels != seen.picture.foreign_tunnels
+            before.path_bridge != update.picture.path_bridge
+                || before.callback != update.picture.callback
+                || before.callback.is_some() && before.foreign_tunnels != update.picture.foreign_tunnels
         };
-        if seen.before.is_some_and(differs) {
-            lanes.invalidate(Stale::PathBridge(seen.host));
+        if update.before.is_some_and(differs) {
+            lanes.invalidate(StaleComparison::PathBridge(update.host));
         }
-        for [_, tunnel] in seen.changed.iter().filter(|[before, after]| after.lives() && !before.lives()) {
+        for [_, tunnel] in
+            update.changed_tunnels.iter().filter(|[before, after]| after.lives() && !before.lives())
+        {
             let owner = state.network_or_trunk(tunnel.network);
-            let pair = owner.and_then(|owner| pair_of(state, owner, [seen.host, tunnel.peer]));
+            let pair = owner.and_then(|owner| pair_of(state, owner, [update.host, tunnel.peer]));
             if let Some(pair) = pair.filter(|pair| self.table.lacks_result(pair)) {
-                Arc::make_mut(&mut self.table).ask_again(&pair, seen.now);
-                self.schedule(seen.now + timing::SURVEY_DELAY);
+                Arc::make_mut(&mut self.table).ask_again(&pair, update.now);
+                self.schedule(update.now + timing::SURVEY_DELAY);
             }
         }
     }
@@ -151,21 +157,24 @@ impl Measuring {
         (!is_shown).then_some(PathBridgeChange::Write(wanted))
     }
 
-    pub fn step(&mut self, context: &Context, outbox: &mut Outbox, now: Tick) -> Learned {
+    pub fn step(&mut self, context: &Context, outbox: &mut Outbox, now: Tick) -> MeasuringOutcome {
         if self.next_step.take_if(|at| *at <= now).is_none() {
-            return Learned::Nothing;
+            return MeasuringOutcome::Nothing;
         }
         let (state, table) = (&*context.state, Arc::make_mut(&mut self.table));
         if table.hosts.is_empty() {
             *table = PathTable::default();
-            return Learned::Health;
+            return MeasuringOutcome::Health;
         }
         if table.revision != state.revision() {
             table.survey(state, now);
         }
-        let learned =
-            if table.review(state, now, context.heard(now)) { Learned::Health } else { Learned::Results };
-        self.running.take_if(|round| round.began + context.settings.answer <= context.heard(now));
+        let learned = if table.review(state, now, context.caught_up_to(now)) {
+            MeasuringOutcome::Health
+        } else {
+            MeasuringOutcome::Results
+        };
+        self.running.take_if(|round| round.began + context.settings.answer <= context.caught_up_to(now));
         if self.running.is_none() {
             let is_regular = self.next_regular <= now;
             let round = table.plan_round(state, is_regular, now);
@@ -177,7 +186,9 @@ impl Measuring {
             }
         }
         let calls = table.hosts.values().filter_map(|readiness| match readiness {
-            Readiness::Expected { since } => Some(context.next_look(now).max(*since + timing::BRIDGE_CALL)),
+            Readiness::Expected { since } => {
+                Some(context.next_recheck(now).max(*since + timing::BRIDGE_CALL))
+            }
             Readiness::Ready | Readiness::Absent { .. } | Readiness::Unable(_) => None,
         });
         let next_round = self.running.as_ref().map_or(self.next_regular, |_| now + timing::ROUND);
@@ -223,7 +234,8 @@ fn tunnel_kinds(state: &NetworkState, host: HostId) -> BTreeSet<TunnelKind> {
         .collect()
 }
 
-/// That of the networks' bridges, which a pool may have chosen. `None` until there is one.
+/// The datapath of the networks' bridges, which a pool may have chosen. `None` until the host has such a
+/// bridge.
 fn datapath(picture: &ObservedHost) -> Option<Datapath> {
     let bridge = picture.bridges.values().find(|bridge| bridge.network.is_some())?;
     [Datapath::System, Datapath::Netdev].into_iter().find(|it| same_datapath(&bridge.datapath_type, *it))

@@ -50,17 +50,17 @@ use std::{collections::BTreeSet, sync::Arc};
 use asterism_model::{ClusterId, Fence, HostId, NetworkState, ObservedHost, Operation, Outcome};
 
 use self::{
-    base::{Context, Leadership, Outbox, Report},
+    base::{Context, Leadership, Outbox, ReportKey},
     bonds::Bonds,
     flush::Flushes,
-    hosts::{Duplicates, HostAccess, Lane, Lanes, Seen, Stale, find_suspects},
+    hosts::{Duplicates, HostAccess, Lane, Lanes, PictureUpdate, StaleComparison, find_suspects},
     ipsec::Ipsec,
     loops::Withholding,
-    measuring::{Learned, Measuring},
+    measuring::{Measuring, MeasuringOutcome},
     overload::Overload,
     planning::Planning,
     pools::Pools,
-    removal::Removal,
+    removal::RemovalCheck,
     rollout::Rollout,
 };
 use crate::{
@@ -74,7 +74,7 @@ use crate::{
 pub use base::{Action, ClaimOutcome, Event, ProposalOutcome, Wait};
 pub use hosts::{LaneStatus, Phase, Postponed, Waiting};
 
-/// The state machine; see the module's documentation.
+/// The leader's state machine: [`Event`]s go in, and [`Action`]s come out.
 pub struct Reconciler {
     context: Context,
     lanes: Lanes,
@@ -92,7 +92,7 @@ pub struct Reconciler {
     /// Whether a [batch](Event::Batch) has begun and not ended.
     is_in_batch: bool,
     /// No deadline is earlier than this.
-    next_look: Tick,
+    next_recheck: Tick,
 }
 
 impl Reconciler {
@@ -119,7 +119,7 @@ impl Reconciler {
             rollout: Rollout::default(),
             outbox: Outbox::default(),
             is_in_batch: false,
-            next_look: now,
+            next_recheck: now,
         };
         reconciler.handle(Event::State(state), now);
         reconciler
@@ -158,22 +158,25 @@ impl Reconciler {
         }
     }
 
-    /// Looks at all hosts, so a busy leader does this once for many events.
+    /// Lets each part take its next step. This visits all hosts, so a busy leader does it once for many
+    /// events.
     fn decide(&mut self, now: Tick) {
-        self.next_look = self.context.next_look(now);
+        self.next_recheck = self.context.next_recheck(now);
         self.expire(now);
         self.rollout.step(&self.context, &mut self.lanes, now);
         let learned = self.measuring.step(&self.context, &mut self.outbox, now);
-        if learned == Learned::Health || learned == Learned::Results && self.planning.waits_for_links() {
+        if learned == MeasuringOutcome::Health
+            || learned == MeasuringOutcome::Results && self.planning.waits_for_links()
+        {
             self.planning.schedule(now);
         }
         self.overload.step(&self.context, &self.lanes, &self.measuring.table, &mut self.outbox, now);
-        if !self.context.is_held() {
+        if !self.context.is_paused() {
             self.step(now);
         }
         let has_planned =
             self.planning.step(&self.context, &mut self.outbox, &mut self.lanes, &self.measuring.table, now);
-        if has_planned && !self.context.is_held() {
+        if has_planned && !self.context.is_paused() {
             // Hosts may have waited for this plan.
             self.step_lanes(now);
         }
@@ -193,7 +196,7 @@ impl Reconciler {
         let lanes = lanes.filter_map(|(_, lane)| lane.phase().deadline());
         let plan = self.planning.deadline().filter(|_| !self.outbox.proposals.awaits_topology());
         let pools = self.pools.iter().flat_map(|(_, lane)| lane.deadlines());
-        let steering = self.bonds.steering.deadline().filter(|_| !self.context.is_held());
+        let steering = self.bonds.steering.deadline().filter(|_| !self.context.is_paused());
         let others = self.timed_waits().filter_map(|wait| Some((wait.until?, wait.what)));
         lanes
             .chain(pools)
@@ -204,12 +207,12 @@ impl Reconciler {
             .chain(self.rollout.deadline(&self.lanes))
             .chain(others)
             .min()
-            .map(|(at, what)| (at.max(self.next_look), what))
+            .map(|(at, what)| (at.max(self.next_recheck), what))
     }
 
     /// What the parts wait for. Lanes and the plan have their own status.
     pub fn waits(&self) -> Vec<Wait> {
-        let steering = self.bonds.steering.waits().filter(|_| !self.context.is_held());
+        let steering = self.bonds.steering.waits().filter(|_| !self.context.is_paused());
         self.timed_waits().chain(steering).chain(self.flushes.waiting_jobs()).collect()
     }
 
@@ -217,13 +220,13 @@ impl Reconciler {
     /// deadline.
     fn timed_waits(&self) -> impl Iterator<Item = Wait> {
         let Self { context, lanes, duplicates, pools, ipsec, outbox, .. } = self;
-        let is_proposed = |host| outbox.proposals.has_report(Report::End(host));
-        let removals = Removal { state: &context.state, lanes, duplicates, pools }.waits();
+        let is_proposed = |host| outbox.proposals.has_report(ReportKey::HostRemoval(host));
+        let removals = RemovalCheck { state: &context.state, lanes, duplicates, pools }.waits();
         let removals = removals.filter(move |wait| !wait.host.is_some_and(is_proposed));
         let ipsec = ipsec.repairs.waits().chain(ipsec.rotation.waits());
         let writes = self.flushes.waiting_triggers().chain(removals).chain(ipsec);
         let others = lanes.assumptions().chain(self.overload.waits());
-        others.chain(writes.filter(|_| !context.is_held()))
+        others.chain(writes.filter(|_| !context.is_paused()))
     }
 
     /// Changes hosts and pools, and reports what has left them.
@@ -242,8 +245,10 @@ impl Reconciler {
             Some(rows)
         };
         missing_bindings(&context.state, &rows).into_iter().for_each(|it| outbox.report(context, it, now));
-        let removal = Removal { state: &context.state, lanes, duplicates, pools };
-        removal.due(context.heard(now)).for_each(|host| outbox.propose_end(context, host, now));
+        let removal = RemovalCheck { state: &context.state, lanes, duplicates, pools };
+        removal
+            .due(context.caught_up_to(now))
+            .for_each(|host| outbox.propose_host_removal(context, host, now));
         for network in removal.released() {
             outbox.report(
                 context,
@@ -280,14 +285,14 @@ impl Reconciler {
             }
             match context.state.pool_of(host).is_some_and(|pool| growing.contains(&pool)) {
                 true => self.rollout.enqueue(lanes, host, scope),
-                false => lanes.invalidate(Stale::Networks(host, scope)),
+                false => lanes.invalidate(StaleComparison::Networks(host, scope)),
             }
         }
         pools.invalidate();
         let has_new_keys = before.tunnel_secret() != context.state.tunnel_secret();
         for host in lanes.hosts() {
             if has_new_keys {
-                lanes.invalidate(Stale::Carriers(host));
+                lanes.invalidate(StaleComparison::Carriers(host));
             }
             outbox.report_abilities(context, host, lanes.picture(host), now);
         }
@@ -349,18 +354,20 @@ impl Reconciler {
         let arrival = Arrival { is_new_session, suspects, now };
         let picture = &Arc::new(Picture::after(before, shown, &arrival));
         let has_new_evidence = lane.observe(Arc::clone(picture), context.leadership, now);
-        let changed = &before.map_or(Vec::new(), |before| picture.tunnels().changed_since(before.tunnels()));
-        let seen = Seen { host, before, picture, changed, is_new_session, has_new_evidence, now };
+        let changed_tunnels =
+            &before.map_or(Vec::new(), |before| picture.tunnels().changed_since(before.tunnels()));
+        let update =
+            PictureUpdate { host, before, picture, changed_tunnels, is_new_session, has_new_evidence, now };
 
-        context.losses.observe(&context.state, context.leadership, host, picture);
+        context.lost_changes.observe(&context.state, context.leadership, host, picture);
         self.outbox.report_abilities(context, host, Some(picture), now);
-        self.planning.observe(context, seen);
-        self.measuring.observe(&context.state, lanes, seen);
-        self.overload.observe(context, lanes, seen);
-        self.withholding.observe(context, lanes, seen);
-        self.ipsec.repairs.observe(context, lanes, seen);
-        self.bonds.steering.observe(context, seen);
-        self.flushes.observe(&context.state, lanes, seen);
+        self.planning.observe(context, update);
+        self.measuring.observe(&context.state, lanes, update);
+        self.overload.observe(context, lanes, update);
+        self.withholding.observe(context, lanes, update);
+        self.ipsec.repairs.observe(context, lanes, update);
+        self.bonds.steering.observe(context, update);
+        self.flushes.observe(&context.state, lanes, update);
         self.pools.follow_host(context, host, now);
         self.follow(host, now);
     }
@@ -373,13 +380,13 @@ impl Reconciler {
         }
     }
 
-    /// The leader can no longer read and write a host's rows.
+    /// Tells the parts that the leader can no longer read and write a host's rows.
     fn lose_host(&mut self, host: HostId, now: Tick) {
         self.planning.schedule(now);
         self.withholding.reconsider(&mut self.lanes);
         self.bonds.steering.reconsider_moves(now);
         self.pools.follow_host(&self.context, host, now);
-        self.lanes.invalidate(Stale::KeptFor(host));
+        self.lanes.invalidate(StaleComparison::KeptFor(host));
     }
 
     fn take_claim(&mut self, host: HostId, fence: Fence, outcome: ClaimOutcome, now: Tick) {
@@ -418,14 +425,16 @@ impl Reconciler {
             lane.unclaim(now + timing::RECLAIM);
         }
         self.withholding.learn(&mut self.lanes, host, &self.context.state);
-        self.lanes.invalidate(Stale::KeptFor(host));
+        self.lanes.invalidate(StaleComparison::KeptFor(host));
     }
 
     /// Ends everything that has waited too long.
     fn expire(&mut self, now: Tick) {
-        let heard = self.context.heard(now);
+        let caught_up_to = self.context.caught_up_to(now);
         let is_over = |phase: &Phase| {
-            phase.deadline().is_some_and(|(at, _)| at <= if phase.is_under_way() { heard } else { now })
+            phase
+                .deadline()
+                .is_some_and(|(at, _)| at <= if phase.is_under_way() { caught_up_to } else { now })
         };
         let due: Vec<HostId> = self
             .lanes
@@ -438,29 +447,31 @@ impl Reconciler {
             self.expire_lane(host, now);
         }
         // The same picture means something else when an assumption has ended.
-        let ended = self.lanes.assumptions().filter(|wait| wait.until <= Some(heard));
+        let ended = self.lanes.assumptions().filter(|wait| wait.until <= Some(caught_up_to));
         for host in BTreeSet::from_iter(ended.filter_map(|wait| wait.host)) {
             let Some(picture) = self.lanes.picture(host) else { continue };
             self.take_picture(host, Arc::clone(picture.shown()), now);
         }
         self.expire_proposals(now);
-        self.pools.expire(&self.context.settings, heard);
+        self.pools.expire(&self.context.settings, caught_up_to);
     }
 
-    /// Whether the end of the lane's phase has an effect. While nothing may be written there are no claims,
-    /// only the question whether we still lead.
+    /// Whether the end of the lane's phase has an effect. While writes are paused there are no claims, only
+    /// leadership checks.
     fn expires(&self, host: HostId, lane: &Lane) -> bool {
         let is_unclaimed = matches!(lane.phase(), Phase::Unclaimed { .. });
-        !(self.context.is_held() && is_unclaimed) || self.context.losses.is_doubtful(host)
+        !(self.context.is_paused() && is_unclaimed) || self.context.lost_changes.is_unconfirmed(host)
     }
 
     fn expire_lane(&mut self, host: HostId, now: Tick) {
         let Some(lane) = self.lanes.get_mut(host) else { return };
         match *lane.phase() {
-            Phase::Unclaimed { .. } if lane.wants_confirmation() || self.context.losses.is_doubtful(host) => {
+            Phase::Unclaimed { .. }
+                if lane.wants_confirmation() || self.context.lost_changes.is_unconfirmed(host) =>
+            {
                 // Until the answer arrives, which has its own deadline.
                 lane.retry_claim(now + self.context.settings.answer * 2);
-                self.outbox.proposals.wait_for_answer(host);
+                self.outbox.proposals.await_leadership_check(host);
             }
             Phase::Unclaimed { .. } => {
                 let Some(root) = lane.picture().map(|picture| picture.root) else { return };

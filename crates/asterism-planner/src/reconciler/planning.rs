@@ -9,7 +9,7 @@ use asterism_model::{Cause, HostId, NetworkId, NetworkState, Operation};
 
 use super::{
     base::{Action, Context, Outbox, first_changes},
-    hosts::{Lane, Lanes, Phase, Postponed, Seen},
+    hosts::{Lane, Lanes, Phase, PictureUpdate, Postponed},
 };
 use crate::{
     base::{scope::Scope, tick::Tick, timing},
@@ -21,6 +21,7 @@ use crate::{
     evidence::{Evidence, paths::PathTable},
 };
 
+/// The last plan, and the news that call for another one.
 #[derive(Default)]
 pub struct Planning {
     /// When the choices of a network last changed during this leadership.
@@ -29,18 +30,18 @@ pub struct Planning {
     plan_at: Option<Tick>,
     /// The hosts that have had news since the last plan.
     unplanned_hosts: BTreeSet<HostId>,
-    /// Whether anything else has changed since then.
+    /// Whether there is news since the last plan that concerns no single host.
     has_unplanned_news: bool,
     /// The last plan, for `explain` and `verify`.
     plan: Option<Plan>,
-    /// The hosts whose pictures it has considered.
+    /// The hosts whose pictures the last plan has considered.
     considered: BTreeSet<HostId>,
 }
 
 impl Planning {
-    pub fn observe(&mut self, context: &Context, seen: Seen<'_>) {
-        if seen.has_new_evidence || self.waits_for_links() {
-            self.schedule_for(context, seen.host, seen.now);
+    pub fn observe(&mut self, context: &Context, update: PictureUpdate<'_>) {
+        if update.has_new_evidence || self.waits_for_links() {
+            self.schedule_for(context, update.host, update.now);
         }
     }
 
@@ -74,13 +75,14 @@ impl Planning {
         !self.has_unplanned_news && self.plan.as_ref().is_some_and(|plan| plan.based_on == state.revision())
     }
 
-    /// There is news that no plan has considered yet.
+    /// Schedules a plan for `at` or earlier, since there is news that no plan has considered.
     pub fn schedule(&mut self, at: Tick) {
         self.has_unplanned_news = true;
         self.plan_by(at);
     }
 
-    /// The same for the news of one host, which often come with those of others.
+    /// Schedules a plan for the news of one host. The plan waits a moment, since other hosts often have news
+    /// of the same event.
     pub fn schedule_for(&mut self, context: &Context, host: HostId, now: Tick) {
         let hosts = u32::try_from(context.state.hosts().len()).unwrap_or(u32::MAX);
         self.unplanned_hosts.insert(host);
@@ -120,7 +122,7 @@ impl Planning {
             return false;
         }
         let evidence = self.evidence(lanes, measured);
-        let plan = plan(&context.state, &evidence, &context.settings.timeouts, context.heard(now));
+        let plan = plan(&context.state, &evidence, &context.settings.timeouts, context.caught_up_to(now));
         for (host, lane) in lanes.iter_mut() {
             lane.judged(plan.dead.get(host), now);
         }
@@ -129,10 +131,10 @@ impl Planning {
                 lane.cut_off(now);
             }
         }
-        self.plan_at = plan.plan_again.map(|at| at.max(context.next_look(now)));
+        self.plan_at = plan.plan_again.map(|at| at.max(context.next_recheck(now)));
         self.unplanned_hosts.clear();
         self.has_unplanned_news = false;
-        if !plan.changes.is_empty() && !context.is_held() {
+        if !plan.changes.is_empty() && !context.is_paused() {
             outbox.proposals.propose_topology(plan.based_on, &context.settings, now);
             outbox.push(Action::Propose(Operation::AdoptTopology {
                 epoch: context.leadership.epoch,
@@ -170,7 +172,7 @@ fn unsettled(lanes: &Lanes, lane: &Lane) -> Scope {
     let mut scope = match &lane.phase() {
         Phase::Ready { .. } => lane.agenda(),
         Phase::InFlight { .. } | Phase::Looking { .. } => {
-            let mut scope = Scope::Networks(lane.holding().sent().keys().copied().collect());
+            let mut scope = Scope::Networks(lane.held_ports().sent().keys().copied().collect());
             scope.extend(lane.agenda());
             scope
         }

@@ -18,15 +18,16 @@ use crate::{
     rows::pools::{PoolSession, leftovers},
 };
 
+/// All that decides whether a host or a network can be deleted from the state.
 #[derive(Clone, Copy)]
-pub struct Removal<'a> {
+pub struct RemovalCheck<'a> {
     pub state: &'a NetworkState,
     pub lanes: &'a Lanes,
     pub duplicates: &'a Duplicates,
     pub pools: &'a Pools,
 }
 
-impl<'a> Removal<'a> {
+impl<'a> RemovalCheck<'a> {
     /// Whether a removed host has no rows of ours. A removed pool goes with its last host, so its hosts also
     /// wait until its XAPI has no networks of ours.
     pub fn has_left(self, host: HostId, now: Tick) -> bool {
@@ -53,7 +54,8 @@ impl<'a> Removal<'a> {
         releasing.filter(move |network| self.is_released(network)).map(|network| network.id)
     }
 
-    /// No answer proves nothing: the content of a silent host or pool is unknown.
+    /// Whether all hosts and pools of the network show that no row has our key for it. The content of a host
+    /// or pool without a picture is unknown, so the answer is then no.
     fn is_released(self, network: &PrivateNetwork) -> bool {
         let hosts = self.state.hosts().values().filter(|host| network.pools.contains_key(&host.pool));
         let mut pictures =

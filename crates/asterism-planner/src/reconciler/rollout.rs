@@ -12,19 +12,25 @@ use super::{
 };
 use crate::base::{scope::Scope, tick::Tick, timing};
 
-/// Hosts with any other write count too.
+/// How many hosts may be written at once before new networks must wait. Hosts with any other write count too.
+/// A higher value would put more transactions ahead of a repair. A lower one would make a new network take
+/// longer to reach many hosts.
 const HOSTS_AT_A_TIME: usize = 32;
-/// New networks never wait for all of those.
-const LEAST_HOSTS: usize = 4;
+/// This many hosts get new networks however many other writes are under way, so that these can't starve a
+/// rollout. Each further host would compete with repairs.
+const MIN_HOSTS_AT_A_TIME: usize = 4;
 
+/// The queue of hosts that have new networks to get.
 #[derive(Default)]
 pub struct Rollout {
     waiting: VecDeque<HostId>,
-    /// With the latest end of each one's turn.
+    /// The hosts that have their turn, each with the time at which it ends at the latest.
     running: BTreeMap<HostId, Tick>,
 }
 
 impl Rollout {
+    /// Defers a host's comparison within `scope` until its turn. A host that has its turn is compared at
+    /// once.
     pub fn enqueue(&mut self, lanes: &mut Lanes, host: HostId, scope: Scope) {
         let Some(lane) = lanes.get_mut(host) else { return };
         if self.running.contains_key(&host) {
@@ -34,10 +40,11 @@ impl Rollout {
         lane.defer(scope);
     }
 
+    /// Ends the turns that are over, and gives the free places to the next hosts.
     pub fn step(&mut self, context: &Context, lanes: &mut Lanes, now: Tick) {
         let is_busy = |lane: &Lane| lane.is_due() || lane.phase().is_under_way();
         self.running.retain(|host, until| {
-            context.heard(now) < *until && lanes.get(*host).is_some_and(|it| it.phase().is_under_way())
+            context.caught_up_to(now) < *until && lanes.get(*host).is_some_and(|it| it.phase().is_under_way())
         });
         if !self.has_queue() {
             return;
@@ -45,7 +52,7 @@ impl Rollout {
         let others = lanes
             .iter()
             .filter(|(host, it)| is_busy(it) && !it.has_deferred() && !self.running.contains_key(host));
-        let room = HOSTS_AT_A_TIME.saturating_sub(others.count()).max(LEAST_HOSTS);
+        let room = HOSTS_AT_A_TIME.saturating_sub(others.count()).max(MIN_HOSTS_AT_A_TIME);
         while self.running.len() < room
             && let Some(host) = self.waiting.pop_front()
         {
@@ -59,7 +66,8 @@ impl Rollout {
         !self.waiting.is_empty()
     }
 
-    /// The turn of a host that needed no write is over at once.
+    /// When the next turn ends, if a host waits for that. The turn of a host that needed no write is over at
+    /// once.
     pub fn deadline(&self, lanes: &Lanes) -> Option<(Tick, &'static str)> {
         let ends = self.running.iter().filter(|_| self.has_queue()).map(|(host, until)| {
             lanes.get(*host).filter(|it| it.phase().is_under_way()).map_or(Tick::default(), |_| *until)

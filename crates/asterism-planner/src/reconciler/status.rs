@@ -44,9 +44,9 @@ impl Reconciler {
         self.pools.iter()
     }
 
-    /// The evidence of this leadership.
+    /// What this leader knows about hosts, tunnels and test packets: the input of plans and of `verify`.
     pub fn evidence(&self) -> Evidence {
-        let announcements = (!self.context.is_held()).then(|| self.flushes.unannounced_since(&self.lanes));
+        let announcements = (!self.context.is_paused()).then(|| self.flushes.unannounced_since(&self.lanes));
         Evidence {
             unannounced_since: announcements.unwrap_or_default(),
             interruptions: self.overload.interruptions.clone(),
@@ -57,12 +57,12 @@ impl Reconciler {
     /// Hosts that were written from changes which the state lacks, with the version of each. While there are
     /// any, nothing is claimed, written, called or proposed.
     pub fn lost_changes(&self) -> BTreeMap<HostId, StateVersion> {
-        self.context.losses.certain()
+        self.context.lost_changes.certain()
     }
 
     /// Whether a host has changes that are either lost or a later leader's, and the log has yet to tell.
     pub fn suspects_loss(&self) -> bool {
-        self.lanes.iter().any(|(host, _)| self.context.losses.is_doubtful(*host))
+        self.lanes.iter().any(|(host, _)| self.context.lost_changes.is_unconfirmed(*host))
     }
 
     /// The findings of the last plan.
@@ -72,7 +72,7 @@ impl Reconciler {
 
     /// Whether a bond may still be moved or a port be flushed without any further event.
     pub fn has_pending_steps(&self) -> bool {
-        let flushes = self.flushes.waiting_triggers().filter(|_| !self.context.is_held());
+        let flushes = self.flushes.waiting_triggers().filter(|_| !self.context.is_paused());
         let mut waits = self.lanes.assumptions().chain(flushes);
         self.bonds.steering.deadline().is_some() || waits.any(|wait| wait.until.is_some())
     }
@@ -81,9 +81,9 @@ impl Reconciler {
     /// read-only mode no lane has.
     pub fn is_at_rest(&self) -> bool {
         let at_rest = |lane: &Lane| match *lane.phase() {
-            _ if self.context.is_held() => true,
+            _ if self.context.is_paused() => true,
             Phase::Disconnected | Phase::Blocked { .. } => true,
-            Phase::Ready { .. } => self.has_all_it_can(lane),
+            Phase::Ready { .. } => self.is_settled_except_for_silent_peers(lane),
             Phase::Unclaimed { .. }
             | Phase::Claiming { .. }
             | Phase::InFlight { .. }
@@ -107,7 +107,7 @@ impl Reconciler {
     }
 
     /// Whether the lane is settled, except for what waits for hosts that do not answer.
-    fn has_all_it_can(&self, lane: &Lane) -> bool {
+    fn is_settled_except_for_silent_peers(&self, lane: &Lane) -> bool {
         lane.is_settled() && self.lanes.postponed_networks(lane).next().is_none()
     }
 }

@@ -6,8 +6,8 @@ use asterism_model::{NetworkState, PoolId};
 
 use crate::reconciler::Event;
 
-/// Those with a host that does not answer, which may be a center, and those of networks that have changed
-/// after the `known` revision.
+/// The pools to read first after these events: each pool with a host that does not answer, since that host
+/// may be a center, and the pools of networks that have changed after the `known` revision.
 pub fn urgent_pools(state: &NetworkState, known: u64, events: &[Event]) -> BTreeSet<PoolId> {
     let mut pools = BTreeSet::new();
     for event in events {
@@ -22,7 +22,8 @@ pub fn urgent_pools(state: &NetworkState, known: u64, events: &[Event]) -> BTree
     pools
 }
 
-/// Those of the network that changed last. Its client may have waited since before this leadership.
+/// The pools of the network that changed last. The client that asked for this change may have waited since
+/// before this leadership.
 pub fn latest_pools(state: &NetworkState) -> BTreeSet<PoolId> {
     let latest = state.networks().values().max_by_key(|network| network.revision);
     latest.into_iter().flat_map(|network| network.pools.keys().copied()).collect()

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use asterism_model::{ClusterId, Fence, HostId, Mode, NetworkState, StateVersion, StoredFence};
 
-use super::{affected::affected, losses::Losses};
+use super::{affected::affected, losses::LostChanges};
 use crate::{
     base::{
         scope::Scope,
@@ -15,6 +15,7 @@ use crate::{
     rows::target::Targets,
 };
 
+/// The inputs that all parts of the reconciler share.
 pub struct Context {
     pub settings: Settings,
     pub leadership: Leadership,
@@ -26,8 +27,9 @@ pub struct Context {
     /// The BFD budget of `state`.
     pub budget: Arc<Budget>,
     /// Changes that hosts have and `state` lacks.
-    pub losses: Losses,
-    /// That of the last [batch](super::Event::Batch).
+    pub lost_changes: LostChanges,
+    /// How far the leader was behind with reading from hosts and pools at the last
+    /// [batch](super::Event::Batch).
     pub lag: Duration,
 }
 
@@ -41,7 +43,7 @@ impl Context {
             state: Arc::default(),
             version: None,
             budget: Arc::default(),
-            losses: Losses::default(),
+            lost_changes: LostChanges::default(),
             lag: Duration::ZERO,
         }
     }
@@ -51,7 +53,7 @@ impl Context {
     pub fn update(&mut self, state: Arc<NetworkState>) -> Option<BTreeMap<HostId, Scope>> {
         let before = std::mem::replace(&mut self.state, state);
         self.version = self.state.version();
-        self.losses.forget_gone(&self.state);
+        self.lost_changes.forget_gone(&self.state);
         if before.revision() == self.state.revision()
             && before.level() == self.state.level()
             && before.bfd_secret() == self.state.bfd_secret()
@@ -63,18 +65,21 @@ impl Context {
         Some(affected((&before, &budget_before), (&self.state, &self.budget)))
     }
 
-    /// Whether nothing may be claimed, written or proposed. Differences are still reported.
-    pub fn is_held(&self) -> bool {
-        self.state.settings().mode == Mode::ReadOnly || !self.losses.is_empty()
+    /// Whether nothing may be claimed, written or proposed: in read-only mode, and while hosts show lost
+    /// changes. Differences are still reported.
+    pub fn is_paused(&self) -> bool {
+        self.state.settings().mode == Mode::ReadOnly || !self.lost_changes.is_empty()
     }
 
-    /// The time up to which all that peers have sent is known. Their deadlines are compared with this.
-    pub fn heard(&self, now: Tick) -> Tick {
+    /// The time up to which the leader has read all that hosts and pools have sent. Deadlines for their
+    /// answers are compared with this time, so that a busy leader does not take its own delay for their
+    /// silence (ADR 60).
+    pub fn caught_up_to(&self, now: Tick) -> Tick {
         now - self.lag
     }
 
-    /// When to look again at a deadline that has passed, but not by [`Self::heard`].
-    pub fn next_look(&self, now: Tick) -> Tick {
+    /// When to check a deadline again that has passed by the clock, but not yet by [`Self::caught_up_to`].
+    pub fn next_recheck(&self, now: Tick) -> Tick {
         now + self.lag.min(timing::CATCHING_UP)
     }
 

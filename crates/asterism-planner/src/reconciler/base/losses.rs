@@ -12,19 +12,20 @@ use super::context::Leadership;
 
 /// What hosts show about changes that the state lacks.
 #[derive(Debug, Default)]
-pub struct Losses {
+pub struct LostChanges {
     /// The versions of hosts that contain lost changes.
     hosts: BTreeMap<HostId, StateVersion>,
     /// Whether the changes are really lost, and not made by a later leader that this one does not know of
     /// yet.
     is_certain: bool,
-    /// The last version of each host that the state contains. It stays so, because a state only grows under
-    /// one leader.
-    whole: BTreeMap<HostId, StateVersion>,
+    /// For each host, the last version that the state was found to contain. This needs no second check,
+    /// because a state only grows under one leader.
+    contained_versions: BTreeMap<HostId, StateVersion>,
 }
 
-impl Losses {
-    /// Records the version that a host was written from.
+impl LostChanges {
+    /// Records the version that a host was written from if the state lacks it, or `None` if nothing is
+    /// lacking.
     fn note(&mut self, host: HostId, lacked: Option<StateVersion>, leadership: Leadership) {
         match lacked {
             Some(version) => {
@@ -42,18 +43,19 @@ impl Losses {
     }
 
     /// Whether the log has to confirm who leads before the host's version can be judged.
-    pub fn is_doubtful(&self, host: HostId) -> bool {
+    pub fn is_unconfirmed(&self, host: HostId) -> bool {
         !self.is_certain && self.hosts.contains_key(&host)
     }
 
-    /// The log confirms that we led after the host was seen in this state.
+    /// Records that a leadership check has succeeded after the host showed its version. So no later leader
+    /// wrote that version.
     pub fn confirm(&mut self, host: HostId) {
         self.is_certain |= self.hosts.contains_key(&host);
     }
 
     pub fn forget_gone(&mut self, state: &NetworkState) {
         self.hosts.retain(|host, _| state.hosts().contains_key(host));
-        self.whole.retain(|host, _| state.hosts().contains_key(host));
+        self.contained_versions.retain(|host, _| state.hosts().contains_key(host));
         self.is_certain &= !self.hosts.is_empty();
     }
 
@@ -73,14 +75,14 @@ impl Losses {
         let is_ours =
             matches!(&picture.fence, StoredFence::Present(fence) if fence.cluster == leadership.cluster);
         let version = picture.state.filter(|_| is_ours);
-        if version.is_some() && self.whole.get(&host) == version.as_ref() {
+        if version.is_some() && self.contained_versions.get(&host) == version.as_ref() {
             return;
         }
         let lacked = version.filter(|version| state.lacks(version));
         self.note(host, lacked, leadership);
         match version.filter(|_| lacked.is_none()) {
-            Some(version) => drop(self.whole.insert(host, version)),
-            None => drop(self.whole.remove(&host)),
+            Some(version) => drop(self.contained_versions.insert(host, version)),
+            None => drop(self.contained_versions.remove(&host)),
         }
     }
 }

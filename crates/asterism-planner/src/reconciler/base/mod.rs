@@ -12,6 +12,6 @@ pub use self::{
     context::{Context, Leadership, Superseded},
     event::{Action, ClaimOutcome, Event, ProposalOutcome},
     outbox::Outbox,
-    proposals::{Report, first_changes},
+    proposals::{ReportKey, first_changes},
     wait::Wait,
 };

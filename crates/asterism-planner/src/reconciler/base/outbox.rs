@@ -7,7 +7,7 @@ use asterism_model::{HostId, Operation, Uplinks};
 use super::{
     context::Context,
     event::Action,
-    proposals::{Proposals, Report},
+    proposals::{Proposals, ReportKey},
 };
 use crate::{base::tick::Tick, evidence::picture::Picture};
 
@@ -27,7 +27,7 @@ impl Outbox {
         self.actions.pop_front()
     }
 
-    /// The leadership has ended. Drops all actions.
+    /// Drops all actions, since the leadership has ended.
     pub fn close(&mut self) {
         self.is_closed = true;
         self.actions.clear();
@@ -43,16 +43,17 @@ impl Outbox {
         self.is_closed
     }
 
-    /// Proposes a [`Report`], unless this is in progress.
+    /// Proposes an operation that has a [`ReportKey`], unless a report with that key is in progress or has
+    /// just failed.
     pub fn report(&mut self, context: &Context, operation: Operation, now: Tick) {
-        if let Some(report) = Report::of(&operation).filter(|report| !self.proposals.has_report(*report)) {
-            self.proposals.hold_report(report, now + context.settings.answer);
+        if let Some(report) = ReportKey::of(&operation).filter(|report| !self.proposals.has_report(*report)) {
+            self.proposals.block_report_until(report, now + context.settings.answer);
             self.push(Action::Propose(operation));
         }
     }
 
     /// Proposes to delete a host from the state.
-    pub fn propose_end(&mut self, context: &Context, host: HostId, now: Tick) {
+    pub fn propose_host_removal(&mut self, context: &Context, host: HostId, now: Tick) {
         self.report(context, Operation::ForgetHost { host, epoch: context.leadership.epoch }, now);
     }
 
@@ -85,8 +86,8 @@ impl Outbox {
         for (is_known, operation) in abilities {
             // What older replicas would not understand is reported after they are gone.
             if is_known || context.state.check_open(&operation).is_err() {
-                Report::of(&operation).into_iter().for_each(|report| self.proposals.reported(report));
-            } else if !context.is_held() {
+                ReportKey::of(&operation).into_iter().for_each(|report| self.proposals.reported(report));
+            } else if !context.is_paused() {
                 self.report(context, operation, now);
             }
         }

@@ -1,5 +1,8 @@
-//! Proposals without an answer yet: one topology at a time, each report once, and the question
-//! whether we still lead.
+//! Tracks the proposals that the log has yet to answer. There are three kinds:
+//!
+//! - A *topology* has the choices of a plan. Only one is proposed at a time.
+//! - A *report* records a fact about a host or a network. Only one is proposed for each [`ReportKey`].
+//! - A *leadership check* is a topology without changes. The log accepts it only if we still lead.
 //!
 //! A failed proposal is not repeated at once, since without a quorum every proposal fails quickly.
 
@@ -11,16 +14,16 @@ use crate::base::{tick::Tick, timing::Settings};
 
 /// The largest size of the choices in one proposal. The log accepts commands of up to 1 MiB. The remaining
 /// choices are planned again when these are adopted.
-const MOST_BYTES: usize = 1000 << 10;
-/// The size of what surrounds each network's choices: its id and punctuation.
-const AROUND: usize = 16;
+const MAX_PROPOSAL_BYTES: usize = 1000 << 10;
+/// The bytes that surround each network's choices in a proposal: its id and punctuation.
+const OVERHEAD_BYTES_PER_NETWORK: usize = 16;
 
 /// The first changes of a plan, as many as one proposal can hold. One network needs much less.
 pub fn first_changes(changes: &BTreeMap<NetworkId, TopologyPlan>) -> BTreeMap<NetworkId, TopologyPlan> {
-    let mut left = MOST_BYTES;
+    let mut left = MAX_PROPOSAL_BYTES;
     let mut first = BTreeMap::new();
     for (network, plan) in changes {
-        let Some(rest) = left.checked_sub(stored_size(plan) + AROUND) else { break };
+        let Some(rest) = left.checked_sub(stored_size(plan) + OVERHEAD_BYTES_PER_NETWORK) else { break };
         left = rest;
         first.insert(*network, plan.clone());
     }
@@ -29,61 +32,60 @@ pub fn first_changes(changes: &BTreeMap<NetworkId, TopologyPlan>) -> BTreeMap<Ne
 
 #[derive(Debug, Default)]
 pub struct Proposals {
-    topology: Option<Topology>,
+    topology: Option<ProposedTopology>,
     /// When each report may be proposed again.
-    reports: BTreeMap<Report, Tick>,
-    question: Option<Question>,
-    /// Hosts that wait for the answer to the next question, because the current one was asked before they
-    /// were seen.
-    waiting: BTreeSet<HostId>,
+    reports: BTreeMap<ReportKey, Tick>,
+    leadership_check: Option<LeadershipCheck>,
+    /// Hosts that need the next leadership check, because the current one began before they were seen.
+    awaiting_next_check: BTreeSet<HostId>,
 }
 
-/// The question whether we still lead, and the hosts that need the answer.
+/// A proposal that asks whether we still lead, and the hosts that need the answer.
 #[derive(Debug)]
-struct Question {
+struct LeadershipCheck {
     hosts: BTreeSet<HostId>,
     /// After this time the answer is unknown.
     deadline: Tick,
 }
 
-/// A proposed topology.
+/// A topology that was proposed, and that the reconciler's state does not reflect yet.
 #[derive(Debug, Clone, Copy)]
-struct Topology {
+struct ProposedTopology {
     /// The revision that the plan is based on.
     based_on: u64,
     /// After this time the outcome is unknown.
     deadline: Tick,
     /// There was an answer, and it refers to a state that has not arrived yet.
-    is_ahead: bool,
+    awaits_state: bool,
 }
 
-/// What is reported to the log about a host or a network.
+/// Which fact a report to the log is about, without its value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Report {
-    /// It has left, and has no row of ours.
-    End(HostId),
-    /// How many uplinks it can have.
+pub enum ReportKey {
+    /// The host has left, and has no row of ours.
+    HostRemoval(HostId),
+    /// How many uplinks the host can have.
     Uplinks(HostId),
-    /// Whether it has protected ports.
+    /// Whether the host's switch supports protected ports.
     ProtectedPorts(HostId),
-    /// Whether its IPsec guard is active.
+    /// Whether the host's IPsec guard is active.
     Guard(HostId),
-    /// It is released, and no row has our key.
-    Release(NetworkId),
-    /// The VLAN of its gateway.
-    Binding(NetworkId),
+    /// The network is released, and no row has our key.
+    NetworkRelease(NetworkId),
+    /// The VLAN to which the network's gateway is bound.
+    GatewayBinding(NetworkId),
 }
 
-impl Report {
+impl ReportKey {
     #[expect(clippy::wildcard_enum_match_arm, reason = "the reconciler proposes few of all operations")]
     pub fn of(operation: &Operation) -> Option<Self> {
         match *operation {
-            Operation::ForgetHost { host, .. } => Some(Self::End(host)),
+            Operation::ForgetHost { host, .. } => Some(Self::HostRemoval(host)),
             Operation::RecordUplinks { host, .. } => Some(Self::Uplinks(host)),
             Operation::RecordProtectedPorts { host, .. } => Some(Self::ProtectedPorts(host)),
             Operation::RecordGuard { host, .. } => Some(Self::Guard(host)),
-            Operation::ForgetNetwork { network, .. } => Some(Self::Release(network)),
-            Operation::BindGateway { network, .. } => Some(Self::Binding(network)),
+            Operation::ForgetNetwork { network, .. } => Some(Self::NetworkRelease(network)),
+            Operation::BindGateway { network, .. } => Some(Self::GatewayBinding(network)),
             _ => None,
         }
     }
@@ -95,105 +97,112 @@ impl Proposals {
     }
 
     pub fn propose_topology(&mut self, based_on: u64, settings: &Settings, now: Tick) {
-        self.topology = Some(Topology { based_on, deadline: now + settings.answer, is_ahead: false });
+        self.topology =
+            Some(ProposedTopology { based_on, deadline: now + settings.answer, awaits_state: false });
     }
 
-    /// The proposal failed.
+    /// Forgets the proposed topology, since the proposal has failed.
     pub fn drop_topology(&mut self) {
         self.topology = None;
     }
 
-    /// The proposal was applied or came too late. In both cases a later state will arrive, or is already
-    /// there.
+    /// Records that the proposed topology was applied or came too late. In both cases a later state will
+    /// arrive, or is already there.
     pub fn await_state(&mut self, revision: u64) {
         if let Some(topology) = &mut self.topology {
-            topology.is_ahead = true;
+            topology.awaits_state = true;
         }
         self.see_state(revision);
     }
 
-    /// A state of this revision has arrived.
+    /// Records that a state of this revision has arrived. That ends the wait of [`Self::await_state`].
     pub fn see_state(&mut self, revision: u64) {
-        self.topology.take_if(|topology| topology.is_ahead && revision > topology.based_on);
+        self.topology.take_if(|topology| topology.awaits_state && revision > topology.based_on);
     }
 
     /// Whether the report is proposed, or must not be repeated yet.
-    pub fn has_report(&self, report: Report) -> bool {
+    pub fn has_report(&self, report: ReportKey) -> bool {
         self.reports.contains_key(&report)
     }
 
-    pub fn hold_report(&mut self, report: Report, until: Tick) {
+    pub fn block_report_until(&mut self, report: ReportKey, until: Tick) {
         self.reports.insert(report, until);
     }
 
-    /// The state contains the reported value.
-    pub fn reported(&mut self, report: Report) {
+    /// Ends a report, since the state contains its value or can't take it yet.
+    pub fn reported(&mut self, report: ReportKey) {
         self.reports.remove(&report);
     }
 
     /// Forgets the reports about hosts and networks that no longer exist.
     pub fn drop_reports(&mut self, state: &NetworkState) {
         self.reports.retain(|report, _| match report {
-            Report::End(host)
-            | Report::Uplinks(host)
-            | Report::ProtectedPorts(host)
-            | Report::Guard(host) => state.hosts().contains_key(host),
-            Report::Binding(network) => {
+            ReportKey::HostRemoval(host)
+            | ReportKey::Uplinks(host)
+            | ReportKey::ProtectedPorts(host)
+            | ReportKey::Guard(host) => state.hosts().contains_key(host),
+            ReportKey::GatewayBinding(network) => {
                 let gateway = state.networks().get(network).and_then(|it| it.gateway.as_ref());
                 gateway.is_some_and(|it| it.confirmed.is_none())
             }
-            Report::Release(network) => state.networks().contains_key(network),
+            ReportKey::NetworkRelease(network) => state.networks().contains_key(network),
         });
     }
 
-    /// Adds a host that needs the answer to whether we still lead. A question from before this moment is too
-    /// old for it.
-    pub fn wait_for_answer(&mut self, host: HostId) {
-        if let Some(question) = &mut self.question {
-            question.hosts.remove(&host);
+    /// Adds a host that needs a leadership check. A check that has already begun is too old for this host.
+    pub fn await_leadership_check(&mut self, host: HostId) {
+        if let Some(leadership_check) = &mut self.leadership_check {
+            leadership_check.hosts.remove(&host);
         }
-        self.waiting.insert(host);
+        self.awaiting_next_check.insert(host);
     }
 
-    /// Whether the question must be asked now. If so, it is recorded as asked.
-    pub fn ask(&mut self, settings: &Settings, now: Tick) -> bool {
-        if self.question.is_some() || self.waiting.is_empty() {
+    /// Starts a leadership check if a host needs one and none is running. Returns whether the caller must
+    /// propose it.
+    pub fn start_leadership_check(&mut self, settings: &Settings, now: Tick) -> bool {
+        if self.leadership_check.is_some() || self.awaiting_next_check.is_empty() {
             return false;
         }
-        let hosts = std::mem::take(&mut self.waiting);
-        self.question = Some(Question { hosts, deadline: now + settings.answer });
+        let hosts = std::mem::take(&mut self.awaiting_next_check);
+        self.leadership_check = Some(LeadershipCheck { hosts, deadline: now + settings.answer });
         true
     }
 
-    /// The question was answered. Returns the hosts for which it was asked.
-    pub fn take_question(&mut self) -> BTreeSet<HostId> {
-        self.question.take().map(|question| question.hosts).unwrap_or_default()
+    /// Ends the leadership check, which the log has answered. Returns the hosts that waited for it.
+    pub fn take_leadership_check(&mut self) -> BTreeSet<HostId> {
+        self.leadership_check.take().map(|leadership_check| leadership_check.hosts).unwrap_or_default()
     }
 
     /// Ends everything that has waited too long.
-    pub fn expire(&mut self, now: Tick) -> Expired {
+    pub fn expire(&mut self, now: Tick) -> ExpiredProposals {
         let topology = self.topology.take_if(|topology| topology.deadline <= now).is_some();
         let reports =
             self.reports.extract_if(.., |_, until| *until <= now).map(|(report, _)| report).collect();
-        let question = self.question.take_if(|question| question.deadline <= now);
-        Expired { topology, reports, unanswered: question.map(|it| it.hosts).unwrap_or_default() }
+        let leadership_check =
+            self.leadership_check.take_if(|leadership_check| leadership_check.deadline <= now);
+        ExpiredProposals {
+            topology,
+            reports,
+            unanswered: leadership_check.map(|it| it.hosts).unwrap_or_default(),
+        }
     }
 
     pub fn deadlines(&self) -> impl Iterator<Item = (Tick, &'static str)> {
         let topology = self.topology.map(|topology| (topology.deadline, "answer to a proposed topology"));
         let reports = self.reports.values().map(|until| (*until, "answer to a report"));
-        let question = self.question.as_ref().map(|it| (it.deadline, "leadership confirmation"));
-        topology.into_iter().chain(reports).chain(question)
+        let leadership_check =
+            self.leadership_check.as_ref().map(|it| (it.deadline, "leadership confirmation"));
+        topology.into_iter().chain(reports).chain(leadership_check)
     }
 }
 
 /// Proposals that have waited too long.
-pub struct Expired {
+pub struct ExpiredProposals {
     /// The topology must be planned again.
     pub topology: bool,
     /// Reports that may be repeated.
-    pub reports: Vec<Report>,
-    /// Hosts for which the question was asked.
+    pub reports: Vec<ReportKey>,
+    /// The hosts whose leadership check got no answer.
     pub unanswered: BTreeSet<HostId>,
 }
 

@@ -4,9 +4,10 @@ use asterism_model::{HostId, NetworkId, NetworkState};
 
 use crate::base::tick::Tick;
 
+/// One thing that a part of the reconciler waits for, with the network, host and tunnel concerned.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Wait {
-    /// Continues "waits for".
+    /// What is awaited, as the words that follow "waits for".
     pub what: &'static str,
     /// When the part acts without a further event.
     pub until: Option<Tick>,
@@ -33,7 +34,7 @@ impl Wait {
         Self { peer: peer.into(), ..self }
     }
 
-    /// As one line for operators.
+    /// Describes the wait in one line for operators.
     pub fn describe(&self, state: &NetworkState, now: Tick) -> String {
         let network = self.network.filter(|network| state.network_or_trunk(*network).is_some());
         let subject = [

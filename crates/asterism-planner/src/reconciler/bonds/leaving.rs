@@ -9,7 +9,7 @@
 
 use asterism_model::{HostId, HostTarget, NetworkId, ObservedInterface, PortRole, TargetBridge, TargetPort};
 
-use super::orders::Order;
+use super::orders::BondOrder;
 use crate::{
     evidence::{View, picture::Picture},
     layout::{links::UplinkPeers, loop_guard::Peers},
@@ -18,7 +18,12 @@ use crate::{
 };
 
 /// Puts tunnels that are still used back into a host's target. Returns their peers.
-pub fn keep_used(lanes: &Lanes, targets: &Targets<'_>, picture: &Picture, target: &mut HostTarget) -> Peers {
+pub fn keep_used_tunnels(
+    lanes: &Lanes,
+    targets: &Targets<'_>,
+    picture: &Picture,
+    target: &mut HostTarget,
+) -> Peers {
     let (host, mut kept) = (target.host, Peers::new());
     for bridge in target.bridges.values_mut() {
         let network = bridge.network;
@@ -54,11 +59,11 @@ pub fn keep_used(lanes: &Lanes, targets: &Targets<'_>, picture: &Picture, target
 }
 
 /// The orders for the tunnels that a host has kept.
-pub fn leave_unwanted(bridge: &TargetBridge, kept: &Peers) -> impl Iterator<Item = Order> {
+pub fn leave_unwanted(bridge: &TargetBridge, kept: &Peers) -> impl Iterator<Item = BondOrder> {
     kept.get(&bridge.network).into_iter().flatten().filter_map(move |&peer| {
         let port =
             bridge.ports.values().find(|port| port.tunnels.iter().any(|tunnel| tunnel.peer == peer))?;
-        (port.role != PortRole::Uplink).then_some(Order::Drain { below: peer })
+        (port.role != PortRole::Uplink).then_some(BondOrder::Drain { below: peer })
     })
 }
 

@@ -10,7 +10,7 @@ use asterism_model::{HostDiff, HostId, HostTarget, NetworkState, PortChange, tar
 use crate::{evidence::picture::Picture, layout::loop_guard::Layouts, reconciler::loops::Withholding};
 
 /// Removes from the changes the members that can stay for now, and adds them to the resulting `layouts`.
-pub fn keep_members(
+pub fn keep_old_members(
     withholding: &Withholding,
     state: &NetworkState,
     picture: &Picture,

@@ -3,7 +3,7 @@
 //! A bond leaves a member whose BFD fails, takes any other, and stays there. It needs the leader for the
 //! rest:
 //!
-//! | reason | decided by | [`Order`]s |
+//! | reason | decided by | [`BondOrder`]s |
 //! |---|---|---|
 //! | a center is moved or drained | [`crate::succession`], in the log | drain, as part of the target |
 //! | the bond is new, and must start on its first uplink | [`steering`] | drain the others |
@@ -24,7 +24,7 @@ use asterism_model::{HostTarget, PortRole, TargetBridge};
 
 use self::{
     leaving::leave_unwanted,
-    orders::{Order, Orders},
+    orders::{BondOrder, BondOrders},
     steering::Steering,
 };
 use crate::{
@@ -34,7 +34,7 @@ use crate::{
     rows::diff::Difference,
 };
 
-pub use self::{leaving::keep_used, members::keep_members};
+pub use self::{leaving::keep_used_tunnels, members::keep_old_members};
 
 #[derive(Default)]
 pub struct Bonds {
@@ -42,9 +42,9 @@ pub struct Bonds {
 }
 
 impl Bonds {
-    /// What a host must do now for its own bonds and those below it. `leaving` is from [`keep_used`].
-    pub fn orders(&self, picture: &Picture, target: &HostTarget, leaving: &Peers) -> Orders {
-        let mut orders = Orders::default();
+    /// What a host must do now for its own bonds and those below it. `leaving` is from [`keep_used_tunnels`].
+    pub fn orders(&self, picture: &Picture, target: &HostTarget, leaving: &Peers) -> BondOrders {
+        let mut orders = BondOrders::default();
         for (&network, bridge) in &target.bridges {
             let view = View { picture, network };
             orders.add(network, self.steering.orders(target.host, view, bridge));
@@ -55,20 +55,27 @@ impl Bonds {
     }
 
     /// Selects members in a host's next transaction.
-    pub fn change_diff(&mut self, picture: &Picture, orders: &Orders, found: &mut Difference, now: Tick) {
-        for network in orders.select(picture, found) {
-            self.steering.selected(network, found.diff.host, now);
+    pub fn change_diff(
+        &mut self,
+        picture: &Picture,
+        orders: &BondOrders,
+        difference: &mut Difference,
+        now: Tick,
+    ) {
+        for network in orders.select(picture, difference) {
+            self.steering.selected(network, difference.diff.host, now);
         }
     }
 }
 
-/// The switch does not know yet that the tunnel which its bond uses has failed.
-fn leave_suspect(view: View<'_>, bridge: &TargetBridge) -> Option<Order> {
+/// Selects another member for a bond whose active tunnel has lost its sentinel. The switch does not know yet
+/// that this tunnel has failed, since its own BFD is slow.
+fn leave_suspect(view: View<'_>, bridge: &TargetBridge) -> Option<BondOrder> {
     let Member::Tunnel(active) = view.active()? else { return None };
     let assumption = view.picture.tunnels().assumptions().get(&(view.network, active))?;
     let Basis::FailedSentinel(_) = assumption.basis else { return None };
     let uplinks = bridge.ports.values().filter(|port| port.role == PortRole::Uplink);
     let mut uplinks = uplinks.flat_map(|port| &port.tunnels).map(|tunnel| tunnel.peer);
     let best = uplinks.find(|uplink| view.alternatives(active).any(|other| other == *uplink));
-    Some(Order::Select(best.map(Member::Tunnel).or(view.patch_port().and(Some(Member::Patch)))?))
+    Some(BondOrder::Select(best.map(Member::Tunnel).or(view.patch_port().and(Some(Member::Patch)))?))
 }

@@ -8,12 +8,12 @@ use asterism_model::{
     trunk::is_trunk,
 };
 
-use super::jobs::Job;
+use super::jobs::FlushJob;
 use crate::evidence::View;
 
 /// Whether the job is a beacon, and the transaction starts beacons only for other members of the trunk.
-pub fn can_join(job: &Job, trunk: NetworkId, diff: &HostDiff) -> bool {
-    let Job::Beacon { network, .. } = job else { return false };
+pub fn can_join(job: &FlushJob, trunk: NetworkId, diff: &HostDiff) -> bool {
+    let FlushJob::Beacon { network, .. } = job else { return false };
     let started = diff.change_gateway_bridges.iter().filter_map(|change| {
         let GatewayBridgeChange::Beacon(id, Beacon::Start { .. }) = change else { return None };
         (id.trunk == trunk).then_some(id.member)
@@ -22,7 +22,8 @@ pub fn can_join(job: &Job, trunk: NetworkId, diff: &HostDiff) -> bool {
     started.peek().is_some() && started.all(|member| member != *network)
 }
 
-/// Returns whether the host can send it. Only a root does: BFD would disable the patch in a standby's bond.
+/// Starts a beacon for one VM, and returns whether the host can send it. Only a root can: a beacon uses BFD,
+/// which would disable the patch in a standby's bond.
 pub fn start(view: View<'_>, network: NetworkId, mac: &str, diff: &mut HostDiff) -> bool {
     let beacon = |patch| Beacon::Start { patch, mac: mac.into() };
     if !is_trunk(view.network) {
@@ -36,7 +37,7 @@ pub fn start(view: View<'_>, network: NetworkId, mac: &str, diff: &mut HostDiff)
     true
 }
 
-/// Returns whether there was any.
+/// Stops the host's beacons in a network, and returns whether it had any.
 pub fn stop(view: View<'_>, diff: &mut HostDiff) -> bool {
     let running = view.picture.branches(view.network).filter(|(_, branch)| branch.has_beacon);
     let stops = Vec::from_iter(running.filter_map(|(member, branch)| {

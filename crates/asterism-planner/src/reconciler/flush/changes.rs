@@ -1,4 +1,4 @@
-//! The changes of rows for a job.
+//! Turns a job into changes of rows in its host's next transaction.
 
 use std::collections::BTreeSet;
 
@@ -11,71 +11,79 @@ use asterism_model::{
 
 use super::{
     beacons,
-    jobs::{Job, addresses, exit},
+    jobs::{FlushJob, addresses, gateway_host},
 };
 use crate::{evidence::View, reconciler::hosts::Lanes, rows::diff::Difference};
 
+/// What has become of a job when a transaction was built.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Progress {
+pub enum JobProgress {
+    /// The transaction does the job.
     Sent,
-    /// It must wait for a later transaction.
+    /// The job must wait for a later transaction.
     Later,
+    /// The job has nothing to change, and is dropped.
     Needless,
 }
 
 /// Adds a job to the changes of its host.
-pub fn add(lanes: &Lanes, view: View<'_>, job: &Job, found: &mut Difference) -> Progress {
+pub fn add(lanes: &Lanes, view: View<'_>, job: &FlushJob, difference: &mut Difference) -> JobProgress {
     let network = view.network;
     match job {
-        Job::Flush(peer) => flush_ports(view, view.port_to(*peer), found),
-        Job::FlushTunnels => flush_ports(view, view.picture.ports_of(network), found),
-        Job::FlushMemberEnds => flush_ends(view, members_with_vms(view), Side::Member, found),
-        Job::FlushTrunkEnds => flush_ends(view, members_with_vms(view), Side::Trunk, found),
-        Job::FlushAllTrunkEnds => {
+        FlushJob::FlushTunnelTo(peer) => flush_ports(view, view.port_to(*peer), difference),
+        FlushJob::FlushAllTunnels => flush_ports(view, view.picture.ports_of(network), difference),
+        FlushJob::FlushMemberSideOfLinksWithVms => {
+            flush_link_sides(view, members_with_vms(view), Side::Member, difference)
+        }
+        FlushJob::FlushTrunkSideOfLinksWithVms => {
+            flush_link_sides(view, members_with_vms(view), Side::Trunk, difference)
+        }
+        FlushJob::FlushTrunkSideOfAllLinks => {
             let links = view.picture.trunk_links.iter().filter(|(_, link)| link.trunk == Some(network));
-            flush_ends(view, links.map(|(member, _)| *member), Side::Trunk, found)
+            flush_link_sides(view, links.map(|(member, _)| *member), Side::Trunk, difference)
         }
-        Job::FlushTrunkEnd => flush_ends(view, [network], Side::Trunk, found),
-        Job::FlushMemberEnd => flush_ends(view, [network], Side::Member, found),
+        FlushJob::FlushTrunkSideOfOneLink => flush_link_sides(view, [network], Side::Trunk, difference),
+        FlushJob::FlushMemberSideOfOneLink => flush_link_sides(view, [network], Side::Member, difference),
         // The other jobs change the uplink, so each needs a transaction of its own.
-        _ if found.scope.contains(network) && !beacons::can_join(job, network, &found.diff) => {
-            Progress::Later
+        _ if difference.scope.contains(network) && !beacons::can_join(job, network, &difference.diff) => {
+            JobProgress::Later
         }
-        Job::StopBeacon => record(beacons::stop(view, &mut found.diff), network, found),
-        _ if view.has_beacon() => Progress::Later,
-        Job::Announce => {
+        FlushJob::StopBeacon => record(beacons::stop(view, &mut difference.diff), network, difference),
+        _ if view.has_beacon() => JobProgress::Later,
+        FlushJob::Announce => {
             let changes = announcement(view);
             let is_sent = !changes.is_empty();
-            found.diff.change_ports.extend(changes);
-            record(is_sent, network, found)
+            difference.diff.change_ports.extend(changes);
+            record(is_sent, network, difference)
         }
-        Job::Beacon { host, network: member, mac } => {
+        FlushJob::Beacon { host, network: member, mac } => {
             // The VM may have another path by now, or be on the VLAN itself.
-            let is_below = exit(lanes, network, *host) == Some(found.diff.host)
+            let is_below = gateway_host(lanes, network, *host) == Some(difference.diff.host)
                 && addresses(lanes, *host, |it| it == *member).any(|(_, address)| address == mac);
-            record(is_below && beacons::start(view, *member, mac, &mut found.diff), network, found)
+            record(is_below && beacons::start(view, *member, mac, &mut difference.diff), network, difference)
         }
     }
 }
 
-fn record(is_sent: bool, network: NetworkId, found: &mut Difference) -> Progress {
+fn record(is_sent: bool, network: NetworkId, difference: &mut Difference) -> JobProgress {
     if !is_sent {
-        return Progress::Needless;
+        return JobProgress::Needless;
     }
-    found.scope.add(network);
-    Progress::Sent
+    difference.scope.add(network);
+    JobProgress::Sent
 }
 
-/// A port that is removed or changes its direction loses its addresses anyway.
+/// Flushes these ports. A port that is removed or changes its direction needs no flush, since it loses its
+/// addresses anyway.
 fn flush_ports<'a>(
     view: View<'_>,
     ports: impl IntoIterator<Item = (RowUuid, &'a ObservedPort)>,
-    found: &mut Difference,
-) -> Progress {
-    let HostDiff { remove_bridges, remove_ports, change_ports, .. } = &mut found.diff;
-    let mut progress = Progress::Needless;
+    difference: &mut Difference,
+) -> JobProgress {
+    let HostDiff { remove_bridges, remove_ports, change_ports, .. } = &mut difference.diff;
+    let mut progress = JobProgress::Needless;
     for (uuid, port) in ports {
-        progress = Progress::Sent;
+        progress = JobProgress::Sent;
         let mut bridges =
             remove_bridges.iter().filter_map(|removal| view.picture.bridges.get(&removal.bridge));
         if bridges.any(|bridge| bridge.ports.contains_key(&uuid))
@@ -88,12 +96,12 @@ fn flush_ports<'a>(
             None => change_ports
                 .push(PortChange { forgets: true, ..PortChange::none(uuid, &port.name, view.network) }),
         }
-        found.scope.add(view.network);
+        difference.scope.add(view.network);
     }
     progress
 }
 
-/// The networks with VMs whose link leads to these tunnels.
+/// The members that have VMs on this host, and a link to the viewed network.
 fn members_with_vms(View { picture, network }: View<'_>) -> impl Iterator<Item = NetworkId> {
     let has_links = is_trunk(network) || picture.trunk_links.contains_key(&network);
     let bridges = has_links.then(|| picture.bridges.values()).into_iter().flatten();
@@ -101,13 +109,14 @@ fn members_with_vms(View { picture, network }: View<'_>) -> impl Iterator<Item =
     with_vms.filter(move |id| picture.trunk_links.get(id).is_some_and(|link| link.trunk == Some(network)))
 }
 
-fn flush_ends(
+/// Flushes one side of the links of these members.
+fn flush_link_sides(
     view: View<'_>,
     members: impl IntoIterator<Item = NetworkId>,
     side: Side,
-    found: &mut Difference,
-) -> Progress {
-    let removed = BTreeSet::from_iter(found.diff.remove_ports.iter().map(|removal| removal.port));
+    difference: &mut Difference,
+) -> JobProgress {
+    let removed = BTreeSet::from_iter(difference.diff.remove_ports.iter().map(|removal| removal.port));
     let ends = members.into_iter().filter_map(|member| {
         let end = view
             .picture
@@ -120,16 +129,17 @@ fn flush_ends(
     });
     let mut ends = Vec::from_iter(ends);
     if ends.is_empty() {
-        return Progress::Needless;
+        return JobProgress::Needless;
     }
     // A job of a member and one of its trunk may name the same end.
-    ends.retain(|end| !found.diff.flush_link_ends.contains(end));
-    found.diff.flush_link_ends.extend(ends);
-    found.scope.add(view.network);
-    Progress::Sent
+    ends.retain(|end| !difference.diff.flush_link_ends.contains(end));
+    difference.diff.flush_link_ends.extend(ends);
+    difference.scope.add(view.network);
+    JobProgress::Sent
 }
 
-/// Flush and announcement share a transaction. Between two, the switch could learn an outdated address again.
+/// The changes for [`FlushJob::Announce`]. Flush and announcement share a transaction: between two
+/// transactions, the switch could learn an outdated address again.
 fn announcement(view @ View { picture, network }: View<'_>) -> Vec<PortChange> {
     let can_announce = picture.can_bond && !picture.foreign_names.contains(announcer_name(network).as_str());
     let works = |port| view.usable_members(port).next().is_some();

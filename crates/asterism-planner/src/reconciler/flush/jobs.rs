@@ -1,92 +1,139 @@
-//! Which hosts must do what for a cause.
+//! Turns a trigger into jobs: which host must flush or announce what.
+//!
+//! A network with its own tunnels has one bridge on each host. With shared tunnels, the tunnels are in the
+//! bridge of a *trunk*. The VMs are in the bridges of the trunk's *members*, and a *link* (a pair of patch
+//! ports) joins each of these to the trunk's bridge:
+//!
+//! ```text
+//!        the member's bridge                   the trunk's bridge
+//!      +---------------------+             +------------------------+
+//! VM --+                     |    link     |                        +-- tunnel
+//!      |         member side o-------------o trunk side             |
+//! VM --+                     |             |                        +-- tunnel
+//!      +---------------------+             +------------------------+
+//! ```
+//!
+//! Each bridge learns addresses by itself, so each side of a link has its own flush:
+//!
+//! | side | has learned | is wrong when |
+//! |---|---|---|
+//! | member side | the VMs on other hosts | such a VM has come to this host |
+//! | trunk side | the member's VMs on this host | such a VM has left this host |
 
 use asterism_model::{BfdState, HostId, NetworkId, NetworkState};
 
 use super::{
     new_paths::has_gateway,
-    triggers::{Cause, Change, Trigger},
+    triggers::{FlushCause, ForwardingChange, Trigger},
 };
 use crate::{
     evidence::{TunnelEvidence, View},
     reconciler::hosts::Lanes,
 };
 
-/// A leaf, the standby and the star-center of its pool, and those of the pool-center.
-pub const LONGEST_PATH: usize = 5;
+/// The most hosts on a way to the root: a leaf, the standby and the star-center of its pool, and the standby
+/// and the star-center of the pool-center. The limit also ends a walk through pictures that show a circle.
+pub const MAX_HOSTS_TO_ROOT: usize = 5;
 
-/// What a host does once in a network, in this order.
+/// What a host does once in a network.
+///
+/// The order of the variants is the order in which a host's jobs are added to a transaction. The first three
+/// change the uplink, and wait if the transaction already changes their network. A plain flush before them
+/// would thus postpone them.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Job {
+pub enum FlushJob {
+    /// Ends the beacons that run on this host.
     StopBeacon,
-    /// Flushes all our ports, and announces the other addresses on the uplink: the host's own VMs. Without
-    /// the flush it would announce outdated ones too, and a former gateway's `balance-slb` bond would drop
-    /// frames.
+    /// Flushes all our ports, and announces the remaining addresses on the uplink: the host's own VMs.
+    /// Without the flush, the host would announce outdated addresses too, and a former gateway's
+    /// `balance-slb` bond would drop frames.
     Announce,
-    /// The root announces a VM of this host.
+    /// The root sends one frame with a VM's MAC address into the gateway's VLAN.
     Beacon {
+        /// The host on which the VM runs.
         host: HostId,
-        /// That of the VM, which may be a member of the flushed trunk.
+        /// The VM's network, which may be a member of the flushed trunk.
         network: NetworkId,
         mac: String,
     },
     /// Flushes the port with the tunnel to this peer.
-    Flush(HostId),
-    FlushTunnels,
-    /// Flushes the members' ends of all links with VMs. A bridge may have learned its own VMs there.
-    FlushMemberEnds,
-    /// Flushes the trunk's ends of all links with VMs. The trunk's bridge then knows no more than the others.
-    FlushTrunkEnds,
-    /// Flushes the trunk's ends of all links. They may have VMs that left while no leader saw the host.
-    FlushAllTrunkEnds,
-    /// Flushes the trunk's end of this member's link.
-    FlushTrunkEnd,
-    /// Flushes its other end.
-    FlushMemberEnd,
+    FlushTunnelTo(HostId),
+    /// Flushes all of the network's tunnel ports.
+    FlushAllTunnels,
+    /// In a trunk: flushes the member side of each link whose member has VMs on this host. The member's
+    /// bridge may have learned its own VMs there.
+    FlushMemberSideOfLinksWithVms,
+    /// In a trunk: flushes the trunk side of each link whose member has VMs on this host. The trunk's bridge
+    /// then knows no more than the bridges of other hosts.
+    FlushTrunkSideOfLinksWithVms,
+    /// In a trunk: flushes the trunk side of every link, also of members without VMs. The trunk's bridge may
+    /// still know VMs that left while no leader saw the host.
+    FlushTrunkSideOfAllLinks,
+    /// In a member: flushes the trunk side of its link, since a VM has left the member's bridge.
+    FlushTrunkSideOfOneLink,
+    /// In a member: flushes the member side of its link, since a VM has come to the member's bridge.
+    FlushMemberSideOfOneLink,
 }
 
-impl Job {
+impl FlushJob {
     pub fn is_beacon(&self) -> bool {
         matches!(self, Self::Beacon { .. })
     }
 }
 
 /// The jobs of a trigger. A host that does not answer does its jobs when it returns.
-pub fn of(state: &NetworkState, lanes: &Lanes, Trigger { network, cause }: Trigger) -> Vec<(HostId, Job)> {
+pub fn of(
+    state: &NetworkState,
+    lanes: &Lanes,
+    Trigger { network, cause }: Trigger,
+) -> Vec<(HostId, FlushJob)> {
     let owner = state.network_or_trunk(network);
     let hosts = owner.into_iter().flat_map(|owner| state.participants_of(owner)).map(|host| host.id);
     match cause {
-        Cause::Change(Change::NewPath, _) => {
+        FlushCause::Change(ForwardingChange::NewPath, _) => {
             let mut jobs = Vec::new();
             for host in hosts {
-                jobs.extend([(host, Job::FlushTunnels), (host, Job::FlushMemberEnds)]);
-                // An announcement needs the addresses at the trunk's end.
+                jobs.extend([
+                    (host, FlushJob::FlushAllTunnels),
+                    (host, FlushJob::FlushMemberSideOfLinksWithVms),
+                ]);
+                // An announcement needs the addresses that the trunk side has learned.
                 if !has_gateway(state, network) {
-                    jobs.push((host, Job::FlushTrunkEnds));
+                    jobs.push((host, FlushJob::FlushTrunkSideOfLinksWithVms));
                 } else if !may_be_frozen(lanes, network, host) {
-                    jobs.push((host, Job::Announce));
+                    jobs.push((host, FlushJob::Announce));
                 }
             }
             jobs
         }
-        Cause::Change(Change::VmUnplugged(host), _) => vec![(host, Job::FlushTrunkEnd)],
-        Cause::Change(Change::VmArrived(host), _) => vec![(host, Job::FlushMemberEnd)],
-        Cause::Change(Change::VmLeft { host, peer }, _) | Cause::Unreported { host, peer } => {
-            vec![(host, Job::Flush(peer))]
+        FlushCause::Change(ForwardingChange::VmUnplugged(host), _) => {
+            vec![(host, FlushJob::FlushTrunkSideOfOneLink)]
         }
-        Cause::IdleVms => {
+        FlushCause::Change(ForwardingChange::VmArrived(host), _) => {
+            vec![(host, FlushJob::FlushMemberSideOfOneLink)]
+        }
+        FlushCause::Change(ForwardingChange::VmLeft { host, peer }, _)
+        | FlushCause::Unreported { host, peer } => {
+            vec![(host, FlushJob::FlushTunnelTo(peer))]
+        }
+        FlushCause::IdleVms => {
             let hosts = behind_gateway(state, network).into_iter();
-            let exits = hosts.filter_map(|host| Some((host, exit(lanes, network, host)?)));
-            let beacons = |(host, exit)| {
-                addresses(lanes, host, move |member| state.owner_id(member) == network)
-                    .map(move |(network, mac)| (exit, Job::Beacon { host, network, mac: mac.clone() }))
+            let exits = hosts.filter_map(|host| Some((host, gateway_host(lanes, network, host)?)));
+            let beacons = |(host, gateway_host)| {
+                addresses(lanes, host, move |member| state.owner_id(member) == network).map(
+                    move |(network, mac)| {
+                        (gateway_host, FlushJob::Beacon { host, network, mac: mac.clone() })
+                    },
+                )
             };
             exits.flat_map(beacons).collect()
         }
-        Cause::BeaconRuns(host) => vec![(host, Job::StopBeacon)],
+        FlushCause::BeaconRuns(host) => vec![(host, FlushJob::StopBeacon)],
     }
 }
 
-/// The hosts of a network with a gateway. Those of its pool come first, since a former root is among them.
+/// The hosts of a network with a gateway. The hosts of the gateway's pool come first, since a former root is
+/// among them.
 fn behind_gateway(state: &NetworkState, network: NetworkId) -> Vec<HostId> {
     let Some(network) = state.network_or_trunk(network) else { return Vec::new() };
     let Some((pool, _)) = state.gateway_of(network) else { return Vec::new() };
@@ -103,9 +150,10 @@ fn may_be_frozen(lanes: &Lanes, network: NetworkId, host: HostId) -> bool {
     tunnels.any(|near| near.state == BfdState::Up && far_end(near.peer).is_some_and(TunnelEvidence::is_down))
 }
 
-/// The host through whose patch the frames of this one leave. `None` if a host on the way does not answer.
-pub fn exit(lanes: &Lanes, network: NetworkId, mut host: HostId) -> Option<HostId> {
-    for _ in 0..LONGEST_PATH {
+/// The host through whose patch the frames of `host` reach the VLAN. `None` if a host on the way does not
+/// answer.
+pub fn gateway_host(lanes: &Lanes, network: NetworkId, mut host: HostId) -> Option<HostId> {
+    for _ in 0..MAX_HOSTS_TO_ROOT {
         let view = lanes.view(network, host)?;
         if view.uplink().is_some() && view.uses_patch() {
             return Some(host);

@@ -18,63 +18,67 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{CompactString, HostId, NetworkId, NetworkState, ObservedGuest, ObservedHost, Topology};
 
-use super::jobs::{LONGEST_PATH, next_hop};
+use super::jobs::{MAX_HOSTS_TO_ROOT, next_hop};
 use crate::{
     base::{tick::Tick, timing},
     evidence::picture::unshared_bridges,
-    reconciler::hosts::{Lanes, Seen},
+    reconciler::hosts::{Lanes, PictureUpdate},
 };
 
 /// The VMs' ports in the last pictures, and those that have gone recently.
 #[derive(Default)]
 pub struct VmPorts {
-    present: BTreeSet<Port>,
-    /// Each with the time at which all switches have forgotten its addresses.
-    gone: BTreeMap<Port, Tick>,
+    present: BTreeSet<VmPort>,
+    /// The ports that have gone, each with the time by which all switches have forgotten its addresses.
+    gone: BTreeMap<VmPort, Tick>,
 }
 
 /// A port of a VM. One with a MAC address and a VM id is listed under both: Proxmox VE's new port gets its
 /// address late, and a migration to another pool can change the id.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Port {
+struct VmPort {
     network: NetworkId,
-    identity: Identity,
+    identity: VmIdentity,
     host: HostId,
     name: CompactString,
 }
 
 /// Ports with the same identity may belong to one VM. Taking two VMs for one only causes a needless flush.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Identity {
+enum VmIdentity {
     Mac(CompactString),
     Vm(CompactString),
     Unknown,
 }
 
-/// What one picture shows.
+/// How the ports of VMs have changed with one host's picture.
 #[derive(Default)]
-pub struct Movements {
-    /// The networks in which its host has lost a port.
+pub struct VmMovements {
+    /// The networks in which the host has lost a VM's port.
     pub unplugged: BTreeSet<NetworkId>,
-    /// The networks in which its host had no port before.
+    /// The networks in which the host has got its first VM's port.
     pub first_plugged: BTreeSet<NetworkId>,
-    pub moves: BTreeSet<Move>,
+    pub moves: BTreeSet<VmMove>,
 }
 
+/// A VM that may have moved from one host to another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Move {
+pub struct VmMove {
     pub network: NetworkId,
     pub from: HostId,
     pub to: HostId,
 }
 
 impl VmPorts {
-    pub fn observe(&mut self, Seen { host, before, picture, now, .. }: Seen<'_>) -> Movements {
+    pub fn observe(
+        &mut self,
+        PictureUpdate { host, before, picture, now, .. }: PictureUpdate<'_>,
+    ) -> VmMovements {
         let before = before.map(|before| &**before.shown());
         let old = before.map(|before| changed_ports(host, before, Some(picture))).unwrap_or_default();
         let new = changed_ports(host, picture, before);
         let (gone, added) = (Vec::from_iter(old.difference(&new)), new.difference(&old));
-        let mut found = Movements::default();
+        let mut found = VmMovements::default();
         if !gone.is_empty() {
             self.gone.retain(|_, forgotten| now < *forgotten);
         }
@@ -83,9 +87,9 @@ impl VmPorts {
         for port in gone {
             self.present.remove(port);
             found.unplugged.insert(port.network);
-            for other in self.present.range(port.first()..).take_while(|other| port.may_be(other)) {
-                found.moves.insert(Move { network: port.network, from: host, to: other.host });
-                if matches!(port.identity, Identity::Mac(_)) && other.host != host {
+            for other in self.present.range(port.first()..).take_while(|other| port.may_be_same_vm(other)) {
+                found.moves.insert(VmMove { network: port.network, from: host, to: other.host });
+                if matches!(port.identity, VmIdentity::Mac(_)) && other.host != host {
                     found_again.insert(&port.name);
                 }
             }
@@ -99,9 +103,9 @@ impl VmPorts {
             if before.is_some() && !was_used.contains(&port.network) {
                 found.first_plugged.insert(port.network);
             }
-            let earlier = self.gone.range(port.first()..).take_while(|(other, _)| port.may_be(other));
+            let earlier = self.gone.range(port.first()..).take_while(|(other, _)| port.may_be_same_vm(other));
             for (other, _) in earlier.filter(|(_, forgotten)| now < **forgotten) {
-                found.moves.insert(Move { network: port.network, from: other.host, to: host });
+                found.moves.insert(VmMove { network: port.network, from: other.host, to: host });
             }
             self.present.insert(port.clone());
         }
@@ -111,7 +115,8 @@ impl VmPorts {
 
     /// Whether any host has a port in this network, or had one recently.
     pub fn is_used(&self, network: NetworkId) -> bool {
-        let first = Port { network, identity: Identity::Mac("".into()), host: HostId(0), name: "".into() };
+        let first =
+            VmPort { network, identity: VmIdentity::Mac("".into()), host: HostId(0), name: "".into() };
         let (present, gone) = (self.present.range(&first..).next(), self.gone.range(&first..).next());
         present.into_iter().chain(gone.map(|(port, _)| port)).any(|port| port.network == network)
     }
@@ -123,18 +128,18 @@ impl VmPorts {
     }
 }
 
-impl Port {
-    /// The lower bound of the ports that [may be](Self::may_be) this VM's.
+impl VmPort {
+    /// The lower bound of the ports that [may be](Self::may_be_same_vm) this VM's.
     fn first(&self) -> Self {
         Self { network: self.network, identity: self.identity.clone(), host: HostId(0), name: "".into() }
     }
 
-    fn may_be(&self, other: &Self) -> bool {
+    fn may_be_same_vm(&self, other: &Self) -> bool {
         (self.network, &self.identity) == (other.network, &other.identity)
     }
 }
 
-impl Move {
+impl VmMove {
     /// Each host that reaches the new place through another port than the old one, with the peer at that old
     /// port. `None` if the pictures show no path between the two places.
     pub fn outdated_ports(self, state: &NetworkState, lanes: &Lanes) -> Option<Vec<(HostId, HostId)>> {
@@ -145,7 +150,7 @@ impl Move {
         }
         let [old, new] = [self.from, self.to].map(|host| {
             let way_up = std::iter::successors(Some(host), |host| next_hop(lanes.view(owner, *host)?));
-            Vec::from_iter(way_up.take(LONGEST_PATH))
+            Vec::from_iter(way_up.take(MAX_HOSTS_TO_ROOT))
         });
         let fork = old.iter().find(|host| new.contains(host))?;
         let below_fork = |hop: &&[HostId]| hop[0] != *fork;
@@ -157,7 +162,7 @@ impl Move {
 
 /// The ports on those bridges of `picture` whose guests differ in `other`. A port without its device is left
 /// from a VM that no longer runs there.
-fn changed_ports(host: HostId, picture: &ObservedHost, other: Option<&ObservedHost>) -> BTreeSet<Port> {
+fn changed_ports(host: HostId, picture: &ObservedHost, other: Option<&ObservedHost>) -> BTreeSet<VmPort> {
     let bridges = match other {
         Some(other) => Vec::from_iter(unshared_bridges(picture, other)),
         None => picture.bridges.values().map(|bridge| (&**bridge, None)).collect(),
@@ -167,7 +172,7 @@ fn changed_ports(host: HostId, picture: &ObservedHost, other: Option<&ObservedHo
         let is_same = other.is_some_and(|it| (it.network, &it.guests) == (bridge.network, &bridge.guests));
         let Some(network) = bridge.network.filter(|_| !is_same) else { continue };
         for (name, guest) in bridge.guests.iter().filter(|(_, guest)| guest.error.is_none()) {
-            ports.extend(identities(guest).map(|identity| Port {
+            ports.extend(identities(guest).map(|identity| VmPort {
                 network,
                 identity,
                 host,
@@ -178,9 +183,9 @@ fn changed_ports(host: HostId, picture: &ObservedHost, other: Option<&ObservedHo
     ports
 }
 
-fn identities(ObservedGuest { mac, vm, .. }: &ObservedGuest) -> impl Iterator<Item = Identity> {
-    let by_mac = (!mac.is_empty()).then(|| Identity::Mac(mac.into()));
-    let by_vm = (!vm.is_empty()).then(|| Identity::Vm(vm.into()));
-    let unknown = (mac.is_empty() && vm.is_empty()).then_some(Identity::Unknown);
+fn identities(ObservedGuest { mac, vm, .. }: &ObservedGuest) -> impl Iterator<Item = VmIdentity> {
+    let by_mac = (!mac.is_empty()).then(|| VmIdentity::Mac(mac.into()));
+    let by_vm = (!vm.is_empty()).then(|| VmIdentity::Vm(vm.into()));
+    let unknown = (mac.is_empty() && vm.is_empty()).then_some(VmIdentity::Unknown);
     [by_mac, by_vm, unknown].into_iter().flatten()
 }

@@ -1,6 +1,6 @@
 //! Finds the networks in which a host may forward frames on a new path.
 //!
-//! It does not matter which path that is, or why it changed. A lost tunnel counts too: the VMs of a dead host
+//! Neither the path nor the reason of the change matters. A lost tunnel counts too: the VMs of a dead host
 //! may start again anywhere, and that host never shows that they have left.
 
 use std::{
@@ -16,32 +16,36 @@ use crate::{
         Member, View,
         picture::{Picture, unshared_bridges},
     },
-    reconciler::hosts::Seen,
+    reconciler::hosts::PictureUpdate,
 };
 
-/// A tunnel may fail this often before its changes are flushed with a growing delay.
+/// A tunnel may fail this often in a row before each further failure doubles the delay of its flush (flap
+/// damping). A lower value would delay the repair after an ordinary failure. A higher one would let a
+/// flapping tunnel cause more writes to all hosts.
 const UNDAMPED_FAILURES: u8 = 2;
-/// How often that delay doubles: to 19 s.
-const MOST_DOUBLINGS: u8 = 7;
+/// How often the delay of a flapping tunnel's flush doubles at most: from 150 ms to 19 s. A higher value
+/// would leave wrong addresses in place for longer. A lower one would flush all hosts more often while the
+/// tunnel flaps.
+const MAX_DOUBLINGS: u8 = 7;
 
 /// The owners of tunnels with a new path, each with the delay of its flush.
-pub fn find(state: &NetworkState, seen: Seen<'_>) -> BTreeMap<NetworkId, Duration> {
-    let gateways = with_gateway(state, seen.picture);
-    let Some(before) = seen.before else {
+pub fn find(state: &NetworkState, update: PictureUpdate<'_>) -> BTreeMap<NetworkId, Duration> {
+    let gateways = with_gateway(state, update.picture);
+    let Some(before) = update.before else {
         // A change of an earlier leader may still be under way.
         let converting = state.topologies().iter().filter(|(_, topology)| topology.temporary_vni.is_some());
         let unfinished =
-            gateways.filter(|_| seen.picture.lags).chain(converting.map(|(network, _)| *network));
+            gateways.filter(|_| update.picture.lags).chain(converting.map(|(network, _)| *network));
         return unfinished.map(|network| (network, timing::RELEARNING)).collect();
     };
-    let ports = unshared_bridges(seen.picture, before).flat_map(|(bridge, _)| bridge.ports.values());
+    let ports = unshared_bridges(update.picture, before).flat_map(|(bridge, _)| bridge.ports.values());
     let mut changed = BTreeSet::from_iter(ports.filter_map(|port| port.network).chain(gateways));
-    changed.extend(seen.changed.iter().map(|[tunnel, _]| tunnel.network));
+    changed.extend(update.changed_tunnels.iter().map(|[tunnel, _]| tunnel.network));
     let rewired = changed.into_iter().filter_map(|network| {
-        let [before, after] = [before, seen.picture].map(|picture| View { picture, network });
+        let [before, after] = [before, update.picture].map(|picture| View { picture, network });
         Some((network, delay_of_flush(before, after)?))
     });
-    let joined = joined_trunks(before, seen.picture).map(|trunk| (trunk, timing::RELEARNING));
+    let joined = joined_trunks(before, update.picture).map(|trunk| (trunk, timing::RELEARNING));
     rewired.chain(joined).filter(|(network, _)| state.topologies().contains_key(network)).collect()
 }
 
@@ -52,6 +56,8 @@ pub fn with_gateway(state: &NetworkState, picture: &Picture) -> impl Iterator<It
     bridges.into_iter().flatten().filter_map(|bridge| bridge.network).filter(has_gateway)
 }
 
+/// Whether an owner of tunnels has a gateway. False for a member of a trunk, since the trunk makes its
+/// announcements.
 pub fn has_gateway(state: &NetworkState, network: NetworkId) -> bool {
     state.network_or_trunk(network).is_some_and(|known| known.gateway.is_some() && known.trunk.is_none())
 }
@@ -60,14 +66,14 @@ pub fn has_gateway(state: &NetworkState, network: NetworkId) -> bool {
 #[derive(PartialEq, Eq)]
 struct Forwarding {
     state: BfdState,
-    /// It stands for the addresses and keys.
+    /// When the tunnel was last configured. Another time means other addresses or keys.
     configured: Tick,
     is_protected: Option<bool>,
     is_blocked: bool,
     is_bonded: bool,
 }
 
-/// `None` if the host has no new path.
+/// How long the flush for the change between two pictures waits. `None` if the host has no new path.
 fn delay_of_flush(before: View<'_>, after: View<'_>) -> Option<Duration> {
     let has_switched = bond_member(after).is_some_and(|member| bond_member(before) != Some(member));
     if has_switched || has_new_way_to_vlan(before, after) {
@@ -80,7 +86,7 @@ fn delay_of_flush(before: View<'_>, after: View<'_>) -> Option<Duration> {
         let flaps = after.evidence(*peer).filter(|tunnel| tunnel.lives() != before.lives(*peer));
         flaps.map_or(0, |tunnel| tunnel.failures)
     });
-    let doublings = failures.min()?.saturating_sub(UNDAMPED_FAILURES).min(MOST_DOUBLINGS);
+    let doublings = failures.min()?.saturating_sub(UNDAMPED_FAILURES).min(MAX_DOUBLINGS);
     Some(timing::doubled(timing::RELEARNING, doublings.into()))
 }
 
@@ -102,7 +108,8 @@ fn live_tunnels(view: View<'_>) -> BTreeMap<HostId, Forwarding> {
     live
 }
 
-/// The member in use. An announcer makes a plain port a bond for a moment, which does not count.
+/// The member that the host's bond uses. During an announcement, a plain port is a bond for a moment, which
+/// does not count.
 fn bond_member(view: View<'_>) -> Option<Member> {
     view.active().filter(|_| view.picture.ports_of(view.network).any(|(_, port)| port.members() > 1))
 }

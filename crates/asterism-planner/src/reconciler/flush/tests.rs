@@ -32,7 +32,7 @@ fn a_port_that_goes_with_its_bridge_is_not_changed_first() {
     let picture = Picture::from(rows.clone());
     let flushed = |target: &HostTarget| {
         let (mut found, view) = (diff(target, &rows), View { picture: &picture, network: NetworkId(1) });
-        changes::add(&Lanes::default(), view, &Job::Flush(HostId(2)), &mut found);
+        changes::add(&Lanes::default(), view, &FlushJob::FlushTunnelTo(HostId(2)), &mut found);
         found.diff.change_ports.len()
     };
     assert_eq!(flushed(&wanted), 1);
@@ -205,7 +205,7 @@ fn a_new_leader_flushes_once_and_only_networks_with_vms() {
     assert_eq!(flushes(&mut world, 2000), 0);
 }
 
-/// Its VMs may start on any other host.
+/// The leaf's VMs may start on any other host.
 #[test]
 fn a_lost_leaf_causes_a_flush() {
     let mut world = world_with_two_leaves();
@@ -216,7 +216,7 @@ fn a_lost_leaf_causes_a_flush() {
     assert_eq!(flushes(&mut world, 2000), 2);
 }
 
-/// Its bond announces the VMs that it once had.
+/// The host's bond announces the VMs that the host once had.
 #[test]
 fn a_host_whose_tunnel_returns_before_its_session_causes_a_flush_and_gets_its_own_later() {
     let mut world = world_with_two_leaves();

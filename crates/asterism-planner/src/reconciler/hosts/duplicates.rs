@@ -12,13 +12,13 @@ use crate::{evidence::picture::Picture, reconciler::base::Context};
 
 /// How often a host that shows the rows of another is claimed again, so that the other one can show its
 /// fence. The first claim may have the same fence as the other host's.
-const CLAIMS: u8 = 2;
+const MAX_EXTRA_CLAIMS: u8 = 2;
 
 #[derive(Default)]
 pub struct Duplicates {
     /// For each blocked host, the one that stays.
     originals: BTreeMap<HostId, HostId>,
-    /// How many of its [`CLAIMS`] each host has used.
+    /// How many of the [`MAX_EXTRA_CLAIMS`] each host has used.
     claims: BTreeMap<HostId, u8>,
 }
 
@@ -40,7 +40,8 @@ impl Duplicates {
         shown: &ObservedHost,
     ) -> Option<(HostId, String)> {
         let known = self.originals.get(&host).map(|original| [*original, host]);
-        let both @ [original, duplicate] = known.or_else(|| with_one_fence(context, lanes, host, shown))?;
+        let both @ [original, duplicate] =
+            known.or_else(|| pair_sharing_a_fence(context, lanes, host, shown))?;
         self.originals.insert(duplicate, original);
         let [original, label] = both.map(|host| context.state.host_label(host));
         let why = format!("it is the same Open vSwitch as {original}; run `asterctl host remove {label}`");
@@ -50,15 +51,17 @@ impl Duplicates {
     /// Whether a ready host must be claimed again before its first write, since it shows the rows of another.
     pub fn needs_claim(&mut self, state: &NetworkState, lanes: &Lanes, host: HostId) -> bool {
         let claims = self.claims.entry(host).or_default();
-        let Some(shown) = lanes.picture(host).filter(|_| *claims < CLAIMS) else { return false };
+        let Some(shown) = lanes.picture(host).filter(|_| *claims < MAX_EXTRA_CLAIMS) else { return false };
         let has_bridge = |other: &Picture| shown.bridges.keys().any(|uuid| other.bridges.contains_key(uuid));
         // A new leader may reach the second entry first.
         let mut untried = lanes.iter().filter(|(_, lane)| lane.is_untried());
-        let is_doubtful = !has_tunnels_of(state, host, shown)
-            && (with_root(lanes, host, shown).filter_map(|other| lanes.picture(other)).any(has_bridge)
+        let may_be_duplicate = !has_tunnels_of(state, host, shown)
+            && (hosts_with_same_root_row(lanes, host, shown)
+                .filter_map(|other| lanes.picture(other))
+                .any(has_bridge)
                 || untried.any(|(other, _)| has_tunnels_of(state, *other, shown)));
-        *claims = if is_doubtful { *claims + 1 } else { CLAIMS };
-        is_doubtful
+        *claims = if may_be_duplicate { *claims + 1 } else { MAX_EXTRA_CLAIMS };
+        may_be_duplicate
     }
 
     /// Forgets a host that was removed or has another endpoint. Returns the hosts that it no longer blocks.
@@ -71,9 +74,8 @@ impl Duplicates {
     }
 }
 
-/// The host and the one whose fence it shows. First comes the one that the tunnels belong to, or else the
-/// older.
-fn with_one_fence(
+/// If the host shows a fence that was sent to another host: both hosts, in [`DuplicateOrder`].
+fn pair_sharing_a_fence(
     context: &Context,
     lanes: &Lanes,
     host: HostId,
@@ -86,13 +88,28 @@ fn with_one_fence(
     if !is_new || has_sent(&host) {
         return None;
     }
-    let mut both = [host, with_root(lanes, host, shown).find(has_sent)?];
-    both.sort_by_key(|host| (!has_tunnels_of(&context.state, *host, shown), *host));
+    let mut both = [host, hosts_with_same_root_row(lanes, host, shown).find(has_sent)?];
+    both.sort_by_key(|host| DuplicateOrder {
+        lacks_tunnels: !has_tunnels_of(&context.state, *host, shown),
+        host: *host,
+    });
     Some(both)
 }
 
+/// Of two hosts that are one switch, the lesser stays: the one whose addresses the tunnels already use, or
+/// else the one that was added first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct DuplicateOrder {
+    lacks_tunnels: bool,
+    host: HostId,
+}
+
 /// The other hosts that answer and have the same root row.
-fn with_root<'a>(lanes: &'a Lanes, host: HostId, shown: &'a ObservedHost) -> impl Iterator<Item = HostId> {
+fn hosts_with_same_root_row<'a>(
+    lanes: &'a Lanes,
+    host: HostId,
+    shown: &'a ObservedHost,
+) -> impl Iterator<Item = HostId> {
     let others = lanes.iter().filter(move |(other, lane)| **other != host && lane.evidence().answers());
     let same = others.filter(|(_, lane)| lane.picture().is_some_and(|its| its.root == shown.root));
     same.map(|(other, _)| *other)

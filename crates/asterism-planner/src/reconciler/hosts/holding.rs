@@ -1,4 +1,4 @@
-//! What one host may have now, as input for the ledger of [`crate::loop_guard`].
+//! The tunnel ports that one host may have at this moment, as input for the ledger of [`crate::loop_guard`].
 
 use asterism_model::{HostTarget, TargetBridge};
 
@@ -7,10 +7,10 @@ use crate::{
     layout::loop_guard::{Certainty, Layout, Layouts},
 };
 
-/// The last picture, what the switch may still use from before, what was sent since, and whether this is
-/// complete.
+/// All tunnel ports that a host may hold: the ports in its last picture, earlier ports that its switch may
+/// still use, and the ports that were sent since.
 #[derive(Debug, Default)]
-pub struct Holding {
+pub struct HeldPorts {
     /// The ports in the picture.
     shown: Layouts,
     /// Ports in earlier pictures, as long as the switch may still use them.
@@ -26,8 +26,8 @@ pub struct Holding {
     news: Option<Scope>,
 }
 
-impl Holding {
-    /// A new picture. `lags`: the switch may still use the previous ports.
+impl HeldPorts {
+    /// Records the ports of a new picture. `lags`: the switch may still use the previous ports.
     pub fn show(&mut self, layouts: Layouts, lags: bool) {
         let mut before = std::mem::replace(&mut self.shown, layouts);
         if lags {
@@ -43,14 +43,14 @@ impl Holding {
         self.news.get_or_insert_with(Scope::none);
     }
 
-    /// The host was emptied or restored, or belongs to another leader: other writes are possible.
+    /// Records that the host may have any ports: it was emptied or restored, or belongs to another leader.
     pub fn mark_unknown(&mut self) {
         if self.certainty.take().is_some() {
             self.news.get_or_insert_with(Scope::none);
         }
     }
 
-    /// The picture is complete: nothing is in progress.
+    /// Records that the picture is complete, since no write is in progress.
     pub fn mark_known(&mut self) {
         if self.certainty.is_none() || !self.sent.is_empty() {
             self.certainty.get_or_insert(if self.lags { Certainty::Rows } else { Certainty::Switch });
@@ -63,12 +63,12 @@ impl Holding {
         self.certainty == Some(Certainty::Rows)
     }
 
-    /// A transaction that creates these ports was sent.
+    /// Records the ports that a transaction in flight creates.
     pub fn send(&mut self, layouts: Layouts) {
         self.sent.extend(layouts);
     }
 
-    /// The sent ports are visible by now, or will never exist.
+    /// Forgets the sent ports. They are in the picture by now, or will never exist.
     pub fn take_back(&mut self) {
         let answered = Scope::Networks(std::mem::take(&mut self.sent).into_keys().collect());
         self.news.get_or_insert_with(Scope::none).extend(answered);
@@ -79,7 +79,7 @@ impl Holding {
         &self.sent
     }
 
-    /// Whether [`Holding::layouts`] may have changed since the last call, with the networks in which an
+    /// Whether [`HeldPorts::layouts`] may have changed since the last call, with the networks in which an
     /// expected outcome arrived.
     pub fn take_news(&mut self) -> Option<Scope> {
         self.news.take()
@@ -97,7 +97,7 @@ pub fn layouts(target: &HostTarget) -> Layouts {
     target.bridges.values().map(|bridge| (bridge.network, layout(bridge))).collect()
 }
 
-/// The same for one bridge.
+/// The tunnels in each port of one bridge of a target.
 pub fn layout(bridge: &TargetBridge) -> Layout {
     let ports = bridge.ports.values();
     Layout::of_ports(

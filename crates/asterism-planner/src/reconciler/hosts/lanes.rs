@@ -1,7 +1,7 @@
 //! The lanes of all hosts, and the list of what is to be compared again.
 //!
 //! Each lane's `agenda` names the networks in which its last comparison may be outdated. A lane adds to it
-//! when its own rows change or become unknown. Every other cause is a [`Stale`] passed to
+//! when its own rows change or become unknown. Every other cause is a [`StaleComparison`] passed to
 //! [`Lanes::invalidate`].
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +21,7 @@ use crate::{
     reconciler::base::Wait,
 };
 
+/// The [`Lane`] of each host in the state.
 #[derive(Default)]
 pub struct Lanes {
     all: BTreeMap<HostId, Lane>,
@@ -28,45 +29,45 @@ pub struct Lanes {
     postponing: BTreeSet<HostId>,
 }
 
-/// Comparisons whose result may have changed.
-pub enum Stale<'a> {
-    /// Those of a host in these networks.
+/// Which comparisons of hosts with their targets must be repeated, since their result may have changed.
+pub enum StaleComparison<'a> {
+    /// The comparison of one host in these networks.
     Networks(HostId, Scope),
-    /// That of a host's carriers.
+    /// The comparison of one host's IPsec carriers.
     Carriers(HostId),
-    /// That of its bridge for test packets.
+    /// The comparison of one host's bridge for test packets.
     PathBridge(HostId),
-    /// Those that withheld a tunnel in these networks.
+    /// Each comparison that withheld a tunnel in these networks.
     Withheld(&'a Scope),
-    /// Those that withheld a tunnel at this host, or a carrier at any host.
+    /// Each comparison that withheld a tunnel at this host, or a carrier at any host.
     WithheldAt(HostId),
-    /// Those that kept an old tunnel or address, or steered a bond, at this host or for it.
+    /// Each comparison that kept an old tunnel or address, or steered a bond, at this host or for it.
     KeptFor(HostId),
 }
 
 impl Lanes {
     /// Schedules comparisons.
-    pub fn invalidate(&mut self, stale: Stale<'_>) {
+    pub fn invalidate(&mut self, stale: StaleComparison<'_>) {
         match stale {
-            Stale::Networks(host, scope) => {
+            StaleComparison::Networks(host, scope) => {
                 if let Some(lane) = self.all.get_mut(&host) {
                     lane.schedule(scope);
                 }
             }
-            // It waits for the comparison that brings the new networks.
-            Stale::PathBridge(host) if self.get(host).is_some_and(Lane::has_deferred) => {}
-            Stale::Carriers(host) | Stale::PathBridge(host) => {
+            // The bridge waits for the comparison that brings the new networks.
+            StaleComparison::PathBridge(host) if self.get(host).is_some_and(Lane::has_deferred) => {}
+            StaleComparison::Carriers(host) | StaleComparison::PathBridge(host) => {
                 // Any comparison includes these.
                 let any = carrier_network(Encapsulation::default(), 0);
-                self.invalidate(Stale::Networks(host, Scope::of(any)));
+                self.invalidate(StaleComparison::Networks(host, Scope::of(any)));
             }
-            Stale::Withheld(scope) => {
+            StaleComparison::Withheld(scope) => {
                 self.for_each_postponing(|_, lane| lane.schedule_withheld(|network| scope.contains(network)));
             }
-            Stale::WithheldAt(host) => self.for_each_postponing(|holder, lane| {
+            StaleComparison::WithheldAt(host) => self.for_each_postponing(|holder, lane| {
                 lane.schedule_withheld(|network| holder == host || is_carrier_network(network));
             }),
-            Stale::KeptFor(host) => self.for_each_postponing(|blocker, lane| {
+            StaleComparison::KeptFor(host) => self.for_each_postponing(|blocker, lane| {
                 lane.schedule_kept(|peers| blocker == host || peers.contains(&host));
             }),
         }
@@ -154,10 +155,10 @@ impl Lanes {
         !paths.iter().any(|path| matches!(path, Path::Up { .. }))
     }
 
-    /// Whether other hosts may wait for this one. It answers, and its switch has not lagged ever since the
-    /// claim; such a switch may be stopped.
+    /// Whether other hosts may wait for this one: it answers, and its switch has caught up with its database
+    /// at least once since the claim. A switch that has not may be stopped.
     pub fn is_responsive(&self, host: HostId) -> bool {
-        self.get(host).is_some_and(|lane| lane.evidence().answers() && !lane.holding().lags_since_claim())
+        self.get(host).is_some_and(|lane| lane.evidence().answers() && !lane.held_ports().lags_since_claim())
     }
 
     /// Whether a host accepts changes now, or has already applied them.

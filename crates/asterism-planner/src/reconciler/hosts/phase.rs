@@ -6,7 +6,7 @@ use asterism_model::Fence;
 
 use crate::base::tick::Tick;
 
-/// The phase of a host.
+/// Where a host's lane is in its cycle: claim the fence, read, compare, write, read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Phase {
     /// No session.

@@ -17,8 +17,8 @@ pub use repair::is_connection_in_use;
 
 #[derive(Default)]
 pub struct Ipsec {
-    pub repairs: repair::Repairs,
-    pub rotation: rotation::Rotation,
+    pub repairs: repair::CarrierRepairs,
+    pub rotation: rotation::KeyRotation,
 }
 
 impl Ipsec {

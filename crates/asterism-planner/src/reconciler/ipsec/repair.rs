@@ -16,18 +16,18 @@ use crate::{
     evidence::{View, picture::Picture},
     reconciler::{
         base::{Context, Wait},
-        hosts::{Lanes, Seen, Stale},
+        hosts::{Lanes, PictureUpdate, StaleComparison},
     },
 };
 
 /// A tunnel type between two addresses of two hosts: what one carrier encrypts. Equal from both ends.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Connection {
+pub struct IpsecConnection {
     kind: String,
     ends: [(HostId, String); 2],
 }
 
-impl Connection {
+impl IpsecConnection {
     fn new(kind: &str, near: (HostId, String), far: (HostId, String)) -> Self {
         let ends = if near < far { [near, far] } else { [far, near] };
         Self { kind: kind.to_owned(), ends }
@@ -38,7 +38,7 @@ impl Connection {
         Self::new(tunnel.kind.into_str(), (host, near), (tunnel.peer, far))
     }
 
-    /// Whether it connects this pair of hosts; the lower id comes first.
+    /// Whether the connection is between this pair of hosts, of which the lower id comes first.
     fn joins(&self, pair: &[HostId; 2]) -> bool {
         self.ends.each_ref().map(|(host, _)| *host) == *pair
     }
@@ -51,24 +51,24 @@ impl Connection {
 
 /// A pair of addresses between which no tunnel of an encrypted network is up.
 #[derive(Debug)]
-struct Outage {
-    /// How often its carriers were re-created.
+struct IpsecOutage {
+    /// How often the connection's carriers were re-created.
     attempts: u32,
-    /// How many ends currently have no carrier. The first host of a [`Connection`] gets it back first.
-    gone: usize,
+    /// How many ends currently have no carrier. The first host of a [`IpsecConnection`] gets it back first.
+    removed_ends: usize,
     /// When the carriers are removed or return.
     next: Tick,
 }
 
-impl Outage {
+impl IpsecOutage {
     fn since(now: Tick) -> Self {
-        Self { attempts: 0, gone: 0, next: now + timing::IPSEC_TIMEOUT }
+        Self { attempts: 0, removed_ends: 0, next: now + timing::IPSEC_TIMEOUT }
     }
 
-    /// One end gets its carrier back.
+    /// Gives one end its carrier back, and sets the time of the next step.
     fn bring_back(&mut self, now: Tick) {
-        self.gone = self.gone.saturating_sub(1);
-        if self.gone > 0 {
+        self.removed_ends = self.removed_ends.saturating_sub(1);
+        if self.removed_ends > 0 {
             self.next = now + timing::IPSEC_HEAD_START;
         } else {
             self.attempts = self.attempts.saturating_add(1);
@@ -80,17 +80,17 @@ impl Outage {
 
 /// The encrypted connections that have failed.
 #[derive(Default)]
-pub struct Repairs {
-    outages: BTreeMap<Connection, Outage>,
+pub struct CarrierRepairs {
+    outages: BTreeMap<IpsecConnection, IpsecOutage>,
 }
 
-impl Repairs {
+impl CarrierRepairs {
     /// Records which encrypted connections of a host have failed, and which work.
     pub fn observe(
         &mut self,
         context: &Context,
         lanes: &mut Lanes,
-        Seen { host, picture, now, .. }: Seen<'_>,
+        PictureUpdate { host, picture, now, .. }: PictureUpdate<'_>,
     ) {
         let is_any_encrypted = context.state.tunnel_secret().is_some()
             && context.state.tunnel_owners().any(|network| network.is_encrypted);
@@ -98,33 +98,34 @@ impl Repairs {
             return;
         }
         let connections = connections_of(host, picture);
-        let is_down = |connection: &Connection| connections.get(connection).copied().unwrap_or_default();
+        let is_down = |connection: &IpsecConnection| connections.get(connection).copied().unwrap_or_default();
         let concerned =
             self.outages.keys().filter(|connection| connection.ends.iter().any(|(end, _)| *end == host));
         // A connection without tunnels needs nothing. If it gets a tunnel later, this is new to both daemons.
-        let over: Vec<Connection> = concerned.filter(|connection| !is_down(connection)).cloned().collect();
+        let over: Vec<IpsecConnection> =
+            concerned.filter(|connection| !is_down(connection)).cloned().collect();
         for connection in over {
-            if self.outages.remove(&connection).is_some_and(|outage| outage.gone > 0) {
+            if self.outages.remove(&connection).is_some_and(|outage| outage.removed_ends > 0) {
                 invalidate_ends(lanes, &connection);
             }
         }
         for (connection, _) in connections.into_iter().filter(|(_, is_down)| *is_down) {
-            self.outages.entry(connection).or_insert_with(|| Outage::since(now));
+            self.outages.entry(connection).or_insert_with(|| IpsecOutage::since(now));
         }
     }
 
     /// Removes the carriers of failed connections, and restores those that were removed long enough ago.
     pub fn step(&mut self, context: &Context, lanes: &mut Lanes, now: Tick) {
-        let due = self.outages.iter().filter(|(_, outage)| outage.next <= context.heard(now));
-        let due: Vec<Connection> = due.map(|(connection, _)| connection.clone()).collect();
+        let due = self.outages.iter().filter(|(_, outage)| outage.next <= context.caught_up_to(now));
+        let due: Vec<IpsecConnection> = due.map(|(connection, _)| connection.clone()).collect();
         for connection in due {
             let can_be_recreated =
                 connection.ends.iter().all(|(host, _)| carrier_of(lanes, *host, &connection).is_some());
             let Some(outage) = self.outages.get_mut(&connection) else { continue };
-            if outage.gone > 0 {
+            if outage.removed_ends > 0 {
                 outage.bring_back(now);
             } else if can_be_recreated {
-                outage.gone = connection.ends.len();
+                outage.removed_ends = connection.ends.len();
                 outage.next = now
                     + timing::doubled(timing::IPSEC_PAUSE, outage.attempts).min(timing::IPSEC_LONGEST_PAUSE);
             } else {
@@ -137,8 +138,8 @@ impl Repairs {
     }
 
     pub fn waits(&self) -> impl Iterator<Item = Wait> {
-        self.outages.iter().map(|(Connection { ends: [(host, _), (peer, _)], .. }, outage)| {
-            let what = match outage.gone {
+        self.outages.iter().map(|(IpsecConnection { ends: [(host, _), (peer, _)], .. }, outage)| {
+            let what = match outage.removed_ends {
                 0 => "IPsec to connect; otherwise its carriers are re-created",
                 _ => "IPsec to notice that its carriers are removed",
             };
@@ -151,9 +152,9 @@ impl Repairs {
         if self.outages.is_empty() {
             return false;
         }
-        let connection = Connection::of_tunnel(host, carrier);
-        let gone = self.outages.get(&connection).map_or(0, |outage| outage.gone);
-        connection.ends.iter().rev().take(gone).any(|(end, _)| *end == host)
+        let connection = IpsecConnection::of_tunnel(host, carrier);
+        let removed_ends = self.outages.get(&connection).map_or(0, |outage| outage.removed_ends);
+        connection.ends.iter().rev().take(removed_ends).any(|(end, _)| *end == host)
     }
 
     /// Whether an encrypted connection between two hosts has failed.
@@ -163,13 +164,13 @@ impl Repairs {
 
     /// Whether carriers between two hosts are removed for now.
     pub(super) fn is_in_progress(&self, pair: &[HostId; 2]) -> bool {
-        self.outages.iter().any(|(connection, outage)| outage.gone > 0 && connection.joins(pair))
+        self.outages.iter().any(|(connection, outage)| outage.removed_ends > 0 && connection.joins(pair))
     }
 }
 
-fn invalidate_ends(lanes: &mut Lanes, connection: &Connection) {
+fn invalidate_ends(lanes: &mut Lanes, connection: &IpsecConnection) {
     for (host, _) in &connection.ends {
-        lanes.invalidate(Stale::Carriers(*host));
+        lanes.invalidate(StaleComparison::Carriers(*host));
     }
 }
 
@@ -177,7 +178,7 @@ fn invalidate_ends(lanes: &mut Lanes, connection: &Connection) {
 pub fn carrier_of<'a>(
     lanes: &'a Lanes,
     host: HostId,
-    connection: &Connection,
+    connection: &IpsecConnection,
 ) -> Option<&'a ObservedInterface> {
     let lane = lanes.get(host).filter(|lane| lane.evidence().answers())?;
     let mut interfaces = interfaces(host, lane.picture()?);
@@ -194,7 +195,7 @@ pub fn have_tunnels(lanes: &Lanes, pair: &[HostId; 2]) -> bool {
 }
 
 /// The encrypted connections of a host, and whether none of their tunnels is up.
-fn connections_of(host: HostId, picture: &Picture) -> BTreeMap<Connection, bool> {
+fn connections_of(host: HostId, picture: &Picture) -> BTreeMap<IpsecConnection, bool> {
     let mut connections = BTreeMap::new();
     for (network, connection, interface) in
         interfaces(host, picture).filter(|(network, ..)| !is_carrier_network(*network))
@@ -213,7 +214,7 @@ pub fn is_connection_in_use(
     carrier: &ObservedInterface,
     picture: &Picture,
 ) -> bool {
-    let connection = Connection::of_interface(host, peer, carrier);
+    let connection = IpsecConnection::of_interface(host, peer, carrier);
     connection.is_some_and(|connection| connections_of(host, picture).get(&connection) == Some(&false))
 }
 
@@ -221,7 +222,7 @@ pub fn is_connection_in_use(
 fn interfaces(
     host: HostId,
     picture: &Picture,
-) -> impl Iterator<Item = (NetworkId, Connection, &ObservedInterface)> {
+) -> impl Iterator<Item = (NetworkId, IpsecConnection, &ObservedInterface)> {
     let ports = picture.bridges.values().flat_map(|bridge| bridge.ports.values());
     let ours = ports.filter_map(|port| Some((port.network?, port)));
     let interfaces =
@@ -231,6 +232,6 @@ fn interfaces(
     });
     concerned.filter_map(move |(network, interface)| {
         let peer = tunnel_peer(network, &interface.name)?;
-        Some((network, Connection::of_interface(host, peer, interface)?, interface))
+        Some((network, IpsecConnection::of_interface(host, peer, interface)?, interface))
     })
 }

@@ -13,32 +13,34 @@ use asterism_model::{
     target::{SECRET_OPTION, is_carrier_network},
 };
 
-use super::repair::{Connection, Repairs, carrier_of, have_tunnels};
+use super::repair::{CarrierRepairs, IpsecConnection, carrier_of, have_tunnels};
 use crate::{
     base::{tick::Tick, timing},
     reconciler::{
         base::{Context, Wait},
-        hosts::{Lanes, Stale},
+        hosts::{Lanes, StaleComparison},
     },
 };
 
 /// The pairs of hosts that may get new keys.
 #[derive(Default)]
-pub struct Rotation {
+pub struct KeyRotation {
     rekeyings: BTreeMap<[HostId; 2], Rekeying>,
 }
 
+/// The turn of one pair of hosts to get a new key. It ends when their tunnels have failed and are stable
+/// again, or after a timeout.
 #[derive(Debug, Clone, Copy)]
 struct Rekeying {
     since: Tick,
     /// When the rekeying ends, unless the two hosts are seen disconnected.
-    unseen: Tick,
+    end_if_never_down: Tick,
     was_down: bool,
     up_since: Option<Tick>,
 }
 
 impl Rekeying {
-    fn look(&mut self, is_down: bool, now: Tick) {
+    fn observe(&mut self, is_down: bool, now: Tick) {
         if is_down {
             (self.was_down, self.up_since) = (true, None);
         } else if self.was_down {
@@ -50,12 +52,12 @@ impl Rekeying {
         match self.up_since {
             Some(up_since) => up_since + timing::REKEY_STABLE,
             None if self.was_down => self.since + timing::REKEY_LONGEST,
-            None => self.unseen,
+            None => self.end_if_never_down,
         }
     }
 }
 
-impl Rotation {
+impl KeyRotation {
     /// Whether a host's carrier may get a new key now.
     pub(super) fn permits(&self, lanes: &Lanes, host: HostId, carrier: &Tunnel) -> bool {
         let peer = carrier.peer;
@@ -66,7 +68,7 @@ impl Rotation {
         };
         // An earlier leader may have changed one end already.
         let has_new_key = || {
-            let its = carrier_of(lanes, peer, &Connection::of_tunnel(host, carrier));
+            let its = carrier_of(lanes, peer, &IpsecConnection::of_tunnel(host, carrier));
             let secret = its.and_then(|its| its.options.get(SECRET_OPTION));
             secret.is_some_and(|secret| carrier.to_options().get(SECRET_OPTION) == Some(secret))
         };
@@ -78,11 +80,17 @@ impl Rotation {
     }
 
     /// Ends rekeyings and starts those of waiting pairs. Returns whether any started.
-    pub fn step(&mut self, context: &Context, lanes: &mut Lanes, repairs: &Repairs, now: Tick) -> bool {
+    pub fn step(
+        &mut self,
+        context: &Context,
+        lanes: &mut Lanes,
+        repairs: &CarrierRepairs,
+        now: Tick,
+    ) -> bool {
         let mut going = std::mem::take(&mut self.rekeyings);
         going.retain(|pair, rekeying| {
-            rekeying.look(repairs.has_failed(pair), now);
-            rekeying.ends() > context.heard(now)
+            rekeying.observe(repairs.has_failed(pair), now);
+            rekeying.ends() > context.caught_up_to(now)
         });
         let mut busy: BTreeSet<HostId> = going.keys().flatten().copied().collect();
         let mut next = Vec::new();
@@ -99,15 +107,16 @@ impl Rotation {
         }
         self.rekeyings = going;
         for pair in &next {
-            let unseen = now
+            let end_if_never_down = now
                 + if have_tunnels(lanes, pair) {
                     timing::REKEY_UNSEEN
                 } else {
                     timing::REKEY_WITHOUT_TUNNELS
                 };
-            self.rekeyings.insert(*pair, Rekeying { since: now, unseen, was_down: false, up_since: None });
+            self.rekeyings
+                .insert(*pair, Rekeying { since: now, end_if_never_down, was_down: false, up_since: None });
         }
-        next.iter().flatten().for_each(|host| lanes.invalidate(Stale::Carriers(*host)));
+        next.iter().flatten().for_each(|host| lanes.invalidate(StaleComparison::Carriers(*host)));
         !next.is_empty()
     }
 

@@ -22,69 +22,70 @@ use crate::{
 #[derive(Debug, Default)]
 pub struct AddressHistory {
     /// The addresses of removed hosts.
-    addresses: BTreeMap<HostId, BTreeSet<IpAddr>>,
-    /// Former addresses, keyed by the host that has, or may have, a tunnel to them.
-    left: BTreeMap<HostId, Left>,
+    of_removed_hosts: BTreeMap<HostId, BTreeSet<IpAddr>>,
+    /// Former addresses, keyed by their *holder*: the host that has, or may have, a tunnel to them.
+    former: BTreeMap<HostId, FormerAddresses>,
     /// The last owner of each address. Its tunnels may continue to use the address until another host gets
     /// it.
-    last: BTreeMap<IpAddr, HostId>,
+    last_owners: BTreeMap<IpAddr, HostId>,
 }
 
-/// Former addresses of hosts.
-type Left = BTreeMap<HostId, BTreeSet<IpAddr>>;
+/// The addresses that hosts no longer have, by the host that had them.
+type FormerAddresses = BTreeMap<HostId, BTreeSet<IpAddr>>;
 
 /// The hosts that tunnels may lead to, by the peer that they are named after.
-type Ends = BTreeMap<HostId, Vec<HostId>>;
+type PossiblePeers = BTreeMap<HostId, Vec<HostId>>;
 
 impl AddressHistory {
-    /// The host was removed from the state.
-    pub fn leaves(&mut self, host: &Host) {
-        self.addresses.entry(host.id).or_default().extend(addresses(host));
+    /// Remembers the addresses of a host that was removed from the state.
+    pub fn note_removal(&mut self, host: &Host) {
+        self.of_removed_hosts.entry(host.id).or_default().extend(addresses(host));
     }
 
-    /// A host has new addresses, and `holder` may still have tunnels to the old ones.
-    pub fn moves(&mut self, before: &Host, after: &Host, holder: HostId) {
+    /// Records that a host has new addresses, and that `holder` may still have tunnels to the old ones.
+    pub fn note_new_addresses(&mut self, before: &Host, after: &Host, holder: HostId) {
         let now: BTreeSet<IpAddr> = addresses(after).collect();
-        let left: Vec<IpAddr> = addresses(before).filter(|address| !now.contains(address)).collect();
-        self.last.extend(left.iter().map(|address| (*address, before.id)));
-        self.left.entry(holder).or_default().entry(before.id).or_default().extend(left);
+        let former: Vec<IpAddr> = addresses(before).filter(|address| !now.contains(address)).collect();
+        self.last_owners.extend(former.iter().map(|address| (*address, before.id)));
+        self.former.entry(holder).or_default().entry(before.id).or_default().extend(former);
     }
 
-    /// A picture may show tunnels to hosts that were removed before this leadership began.
-    pub fn look(&mut self, picture: &Picture, state: &NetworkState) {
+    /// Learns the addresses of removed hosts from the tunnels in a picture. These hosts may have been removed
+    /// before this leadership began.
+    pub fn note_removed_peers(&mut self, picture: &Picture, state: &NetworkState) {
         for (peer, address) in picture.ends().iter().filter(|(peer, _)| !state.hosts().contains_key(peer)) {
-            self.addresses.entry(*peer).or_default().insert(*address);
+            self.of_removed_hosts.entry(*peer).or_default().insert(*address);
         }
     }
 
     /// Records where a host's tunnels lead. `is_all`: it can have no others.
-    pub fn follow(&mut self, holder: HostId, picture: &Picture, is_all: bool, state: &NetworkState) {
-        let mut left = Left::new();
+    pub fn note_tunnels(&mut self, holder: HostId, picture: &Picture, is_all: bool, state: &NetworkState) {
+        let mut former = FormerAddresses::new();
         for (peer, address) in picture.ends() {
             let Some(host) = state.hosts().get(peer) else { continue };
             if !addresses(host).any(|its| its == *address) {
-                left.entry(*peer).or_default().insert(*address);
+                former.entry(*peer).or_default().insert(*address);
             }
         }
         if is_all {
-            self.left.remove(&holder);
+            self.former.remove(&holder);
         }
-        if !left.is_empty() {
-            let known = self.left.entry(holder).or_default();
-            for (peer, addresses) in left {
+        if !former.is_empty() {
+            let known = self.former.entry(holder).or_default();
+            for (peer, addresses) in former {
                 known.entry(peer).or_default().extend(addresses);
             }
         }
     }
 
-    /// The host has no known tunnels any more.
+    /// Forgets where the tunnels of `holder` lead.
     pub fn forget(&mut self, holder: HostId) {
-        self.left.remove(&holder);
+        self.former.remove(&holder);
     }
 
     /// Whether no former address is known.
     pub fn is_empty(&self) -> bool {
-        self.addresses.is_empty() && self.left.is_empty()
+        self.of_removed_hosts.is_empty() && self.former.is_empty()
     }
 
     /// What a host's layouts mean. If a tunnel may lead to several hosts, or several tunnels to one, there
@@ -95,11 +96,11 @@ impl AddressHistory {
         layouts: &'a Layouts,
         state: &NetworkState,
     ) -> Vec<Cow<'a, Layouts>> {
-        let moved = self.left.get(&holder).into_iter().flat_map(Left::keys);
+        let moved = self.former.get(&holder).into_iter().flat_map(FormerAddresses::keys);
         let is_peer = |host: &HostId| layouts.values().any(|layout| layout.contains(*host));
-        let peers = self.addresses.keys().chain(moved).copied().filter(is_peer);
+        let peers = self.of_removed_hosts.keys().chain(moved).copied().filter(is_peer);
         let ends = peers.map(|peer| (peer, self.possible_ends(holder, peer, state)));
-        let ends: Ends = ends.filter(|(peer, ends)| *ends != [*peer]).collect();
+        let ends: PossiblePeers = ends.filter(|(peer, ends)| *ends != [*peer]).collect();
         if ends.is_empty() {
             return vec![Cow::Borrowed(layouts)];
         }
@@ -119,11 +120,12 @@ impl AddressHistory {
             let owners = addresses.into_iter().flatten().flat_map(|address| self.owners(*address, state));
             owners.filter(|owner| ![holder, peer].contains(owner)).collect()
         };
-        let mut ends = others(self.addresses.get(&peer).filter(|_| !state.hosts().contains_key(&peer)));
+        let mut ends =
+            others(self.of_removed_hosts.get(&peer).filter(|_| !state.hosts().contains_key(&peer)));
         if ends.is_empty() {
             ends.insert(peer);
         }
-        let by_former_address = others(self.left.get(&holder).and_then(|left| left.get(&peer)));
+        let by_former_address = others(self.former.get(&holder).and_then(|former| former.get(&peer)));
         ends.iter().chain(by_former_address.difference(&ends)).copied().collect()
     }
 
@@ -132,7 +134,7 @@ impl AddressHistory {
         let have_it = state.hosts().values().filter(|host| addresses(host).any(|its| its == address));
         let mut owners: Vec<HostId> = have_it.map(|host| host.id).collect();
         if owners.is_empty() {
-            owners.extend(self.last.get(&address).filter(|host| state.hosts().contains_key(host)));
+            owners.extend(self.last_owners.get(&address).filter(|host| state.hosts().contains_key(host)));
         }
         owners
     }
@@ -140,7 +142,7 @@ impl AddressHistory {
 
 /// The possible and the certain links of a layout. A host that may be behind either of two ports gets a port
 /// of its own, since frames may pass between it and each of them.
-fn read(layout: &Layout, ends: &Ends) -> [Layout; 2] {
+fn read(layout: &Layout, ends: &PossiblePeers) -> [Layout; 2] {
     let mut ports_to: BTreeMap<HostId, BTreeSet<HostId>> = BTreeMap::new();
     let mut certain = BTreeSet::new();
     for (peer, port) in layout.entries() {
@@ -224,7 +226,7 @@ mod tests {
         let held = picture.layouts();
         let readings = |world: &World| -> Vec<String> {
             let mut history = AddressHistory::default();
-            history.follow(center, &picture, true, world.state());
+            history.note_tunnels(center, &picture, true, world.state());
             history.readings(center, &held, world.state()).iter().map(|it| it[&network].to_string()).collect()
         };
         assert_eq!(readings(&world), ["h1 h3 h4"]);
@@ -242,11 +244,11 @@ mod tests {
         let (holder, moved, gone) = (HostId(1), HostId(2), HostId(3));
         let held = Layouts::from([(NetworkId(1), [[gone]].into_iter().collect())]);
         let mut history = AddressHistory::default();
-        history.leaves(&before.hosts()[&gone]);
+        history.note_removal(&before.hosts()[&gone]);
         let took_over = script("host p1/b 10.0.0.3");
-        history.moves(&before.hosts()[&moved], &took_over.hosts()[&moved], holder);
+        history.note_new_addresses(&before.hosts()[&moved], &took_over.hosts()[&moved], holder);
         let moved_on = script("host p1/b 10.0.0.4");
-        history.moves(&took_over.hosts()[&moved], &moved_on.hosts()[&moved], holder);
+        history.note_new_addresses(&took_over.hosts()[&moved], &moved_on.hosts()[&moved], holder);
         assert_eq!(history.readings(holder, &held, &moved_on)[0][&NetworkId(1)].to_string(), "h2");
     }
 
@@ -257,8 +259,8 @@ mod tests {
         let (holder, gone) = (HostId(1), HostId(2));
         let (before, moved) = (script("host p1/b 10.0.0.2"), script("host p1/b 10.0.0.9"));
         let mut history = AddressHistory::default();
-        history.moves(&before.hosts()[&gone], &moved.hosts()[&gone], holder);
-        history.leaves(&moved.hosts()[&gone]);
+        history.note_new_addresses(&before.hosts()[&gone], &moved.hosts()[&gone], holder);
+        history.note_removal(&moved.hosts()[&gone]);
         let mut world = World::of("level 3\npool p1\nhost p1/a 10.0.0.1\nhost p1/b 10.0.0.9");
         world.elect();
         world.settle();
@@ -280,7 +282,7 @@ mod tests {
         let (holder, heir, other, gone) = (HostId(1), HostId(2), HostId(3), HostId(4));
         let before = script("host p1/b 10.0.0.2\nhost p1/c 10.0.0.3\nhost p1/gone 10.0.0.4");
         let mut history = AddressHistory::default();
-        history.leaves(&before.hosts()[&gone]);
+        history.note_removal(&before.hosts()[&gone]);
         let after = script("host p1/b 10.0.0.4\nhost p1/c 10.0.0.3");
         let held = Layouts::from([
             (NetworkId(1), [[heir], [other]].into_iter().collect()),

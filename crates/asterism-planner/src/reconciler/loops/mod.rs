@@ -11,13 +11,15 @@ use asterism_model::{
 use self::address_history::AddressHistory;
 use super::{
     base::Context,
-    hosts::{Lane, Lanes, Seen, Stale, layout},
+    hosts::{Lane, Lanes, PictureUpdate, StaleComparison, layout},
 };
 use crate::{
     base::scope::Scope,
     layout::loop_guard::{Layout, Layouts, Ledger, Peers, Want, Within},
 };
 
+/// Decides which tunnels of a target must wait, because they might close a loop with the ports of other
+/// hosts.
 #[derive(Default)]
 pub struct Withholding {
     ledger: Ledger,
@@ -27,13 +29,13 @@ pub struct Withholding {
 }
 
 impl Withholding {
-    pub fn observe(&mut self, context: &Context, lanes: &mut Lanes, seen: Seen<'_>) {
-        self.address_history.look(seen.picture, &context.state);
-        if seen.is_new_session || seen.has_new_evidence && !self.stalemates.is_empty() {
+    pub fn observe(&mut self, context: &Context, lanes: &mut Lanes, update: PictureUpdate<'_>) {
+        self.address_history.note_removed_peers(update.picture, &context.state);
+        if update.is_new_session || update.has_new_evidence && !self.stalemates.is_empty() {
             self.reconsider(lanes);
-        } else if seen.has_new_evidence {
+        } else if update.has_new_evidence {
             // Tunnels that come up or go down change no other host's priorities.
-            lanes.invalidate(Stale::WithheldAt(seen.host));
+            lanes.invalidate(StaleComparison::WithheldAt(update.host));
         }
     }
 
@@ -102,7 +104,7 @@ impl Withholding {
             |network: &NetworkId| scope.contains(*network) && !is_withheld_anywhere(lanes, *network);
         let over: BTreeSet<NetworkId> = self.stalemates.extract_if(.., is_over).collect();
         if !over.is_empty() {
-            lanes.invalidate(Stale::Withheld(&Scope::Networks(over)));
+            lanes.invalidate(StaleComparison::Withheld(&Scope::Networks(over)));
         }
         for network in withheld {
             let is_open = |holder| lanes.get(holder).is_some_and(|lane| lane.awaits_outcome(network));
@@ -112,10 +114,10 @@ impl Withholding {
         }
     }
 
-    /// The priority of tunnels has changed. Schedules the hosts that wait for others, and those that may have
-    /// a port to give up for them.
+    /// Schedules the hosts that wait for others, and the hosts that may have a port to give up for them. This
+    /// is needed when the priority of tunnels has changed.
     pub fn reconsider(&self, lanes: &mut Lanes) {
-        lanes.invalidate(Stale::Withheld(&Scope::All));
+        lanes.invalidate(StaleComparison::Withheld(&Scope::All));
         for network in &self.stalemates {
             self.invalidate_holders(lanes, *network);
         }
@@ -123,7 +125,7 @@ impl Withholding {
 
     fn invalidate_holders(&self, lanes: &mut Lanes, network: NetworkId) {
         for holder in self.ledger.holders(network) {
-            lanes.invalidate(Stale::Networks(holder, Scope::of(network)));
+            lanes.invalidate(StaleComparison::Networks(holder, Scope::of(network)));
         }
     }
 
@@ -142,9 +144,9 @@ impl Withholding {
     fn update_ledger(&mut self, lanes: &mut Lanes, host: HostId, mut scope: Scope, state: &NetworkState) {
         let Some(lane) = lanes.get(host) else { return };
         if let Some(picture) = lane.picture() {
-            self.address_history.follow(host, picture, lane.is_ready() && !picture.lags, state);
+            self.address_history.note_tunnels(host, picture, lane.is_ready() && !picture.lags, state);
         }
-        scope.extend(match lane.holding().layouts() {
+        scope.extend(match lane.held_ports().layouts() {
             Some((certainty, layouts)) => {
                 let layouts: Vec<_> =
                     layouts.flat_map(|layouts| self.address_history.readings(host, layouts, state)).collect();
@@ -154,23 +156,23 @@ impl Withholding {
         });
         match scope {
             Scope::All => self.reconsider(lanes),
-            Scope::Networks(_) => lanes.invalidate(Stale::Withheld(&scope)),
+            Scope::Networks(_) => lanes.invalidate(StaleComparison::Withheld(&scope)),
         }
     }
 
-    /// The host was removed from the state.
+    /// Forgets the ports of a host that was removed from the state.
     pub fn forget(&mut self, lanes: &mut Lanes, host: HostId) {
         self.address_history.forget(host);
-        lanes.invalidate(Stale::Withheld(&self.ledger.forget(host)));
+        lanes.invalidate(StaleComparison::Withheld(&self.ledger.forget(host)));
     }
 
-    /// Hosts that were added, removed or moved may be those to which others still have tunnels under another
-    /// id.
+    /// Updates the ledger after hosts were added, removed or given new addresses. A tunnel that is named
+    /// after one host may then lead to another.
     pub fn follow_addresses(&mut self, lanes: &mut Lanes, before: &NetworkState, state: &NetworkState) {
         let gone: Vec<&Host> =
             before.hosts().values().filter(|host| !state.hosts().contains_key(&host.id)).collect();
         for host in &gone {
-            self.address_history.leaves(host);
+            self.address_history.note_removal(host);
         }
         let mut has_new = false;
         let mut have_moved = false;
@@ -181,7 +183,9 @@ impl Withholding {
             };
             if known.revision != host.revision && known.transports != host.transports {
                 have_moved = true;
-                lanes.iter().for_each(|(holder, _)| self.address_history.moves(known, host, *holder));
+                lanes
+                    .iter()
+                    .for_each(|(holder, _)| self.address_history.note_new_addresses(known, host, *holder));
             }
         }
         let may_have_place_of_others = !self.address_history.is_empty() && (!gone.is_empty() || has_new);
@@ -194,6 +198,7 @@ impl Withholding {
     }
 }
 
+/// The priority of the host's tunnel to `peer`, in case not all tunnels can be permitted.
 fn want(lanes: &Lanes, ledger: Within<'_>, host: HostId, role: PortRole, peer: HostId) -> Want {
     let answers = lanes.is_responsive(peer);
     let works = || answers || lanes.get(host).is_some_and(|lane| lane.is_up(peer));

@@ -1,11 +1,11 @@
-//! False alarms inside one pool. `tests/verify/sites.rs` has those between pools.
+//! False failures inside one pool. `tests/verify/sites.rs` has those between pools.
 
 use std::time::Duration;
 
 use asterism_model::NetworkId;
 use asterism_testkit::World;
 
-use super::{alarms::ALARMS, *};
+use super::{false_failures::UNSTABLE_AFTER_FAILURES, *};
 
 const LEAF: HostId = HostId(3);
 
@@ -22,7 +22,7 @@ fn world(level: u32) -> World {
 
 /// Four outages, down and then up for these milliseconds. Returns the hosts' limits.
 fn flap(world: &mut World, times_ms: [u64; 2], cut: impl Fn(&mut World, bool)) -> Vec<u32> {
-    for (is_cut, ms) in [(true, times_ms[0]), (false, times_ms[1])].repeat(ALARMS) {
+    for (is_cut, ms) in [(true, times_ms[0]), (false, times_ms[1])].repeat(UNSTABLE_AFTER_FAILURES) {
         cut(world, is_cut);
         world.deliver_all();
         world.pass(Duration::from_millis(ms));
@@ -60,7 +60,7 @@ fn with_single_resilience_only_the_busy_host_is_slowed_down() {
 }
 
 #[test]
-fn alarms_outlast_changes_of_networks() {
+fn false_failures_outlast_changes_of_networks() {
     let cut = |world: &mut World, is_cut| {
         world.operate(if is_cut { "network other p" } else { "delete other" });
         cut_leaf(world, is_cut);

@@ -25,6 +25,7 @@ use crate::{
     rows::pools::{Obstacle, PoolLane, difference, down, extension, pool_target},
 };
 
+/// The [`PoolLane`] of each XCP-ng pool in the state.
 #[derive(Default)]
 pub struct Pools {
     pools: BTreeMap<PoolId, PoolLane>,
@@ -82,7 +83,8 @@ impl Pools {
         }
     }
 
-    /// The tunnels of a host may have changed, which its pool shows in `tunnel.status`.
+    /// Schedules the pool of a host whose tunnels may have changed. The pool shows their state in
+    /// `tunnel.status`.
     pub fn follow_host(&mut self, context: &Context, host: HostId, now: Tick) {
         let pool = context.state.hosts().get(&host).map(|host| host.pool);
         if let Some(lane) = pool.and_then(|pool| self.pools.get_mut(&pool)) {
@@ -139,7 +141,8 @@ impl Pools {
         outbox.push(Action::Propose(Operation::RecordInventory { pool, epoch, inventory }));
     }
 
-    /// Waits for the pool's inventory, since the log checks an extension against it.
+    /// Proposes to extend a network to this pool, if the import of a VM has brought it there. This waits
+    /// until the pool's inventory is recorded, since the log checks an extension against it.
     fn extend_network(&mut self, context: &Context, outbox: &mut Outbox, pool: PoolId, now: Tick) {
         let Some(lane) = self.pools.get_mut(&pool).filter(|lane| lane.reported_until.is_none()) else {
             return;
@@ -150,7 +153,7 @@ impl Pools {
         }
     }
 
-    /// The log has answered to an inventory or an extension.
+    /// Takes the log's answer to a proposed inventory or extension.
     pub fn take_report_outcome(
         &mut self,
         context: &Context,
@@ -169,7 +172,7 @@ impl Pools {
             context.state.hosts_of(pool).filter_map(|host| lanes.get(host.id)).filter(|it| it.is_untried());
         let awaited = untried.map(|it| if it.evidence().is_queued { now } else { context.began }).max();
         if let Some(looked) =
-            awaited.map(|since| since + timing::FIRST_PICTURES).filter(|at| context.heard(now) < *at)
+            awaited.map(|since| since + timing::FIRST_PICTURES).filter(|at| context.caught_up_to(now) < *at)
         {
             if let Some(lane) = self.pools.get_mut(&pool) {
                 lane.look_by(looked);
@@ -204,7 +207,7 @@ impl Pools {
         lane.synced.retain(|host| silent.contains_key(host));
         let not_synced = silent.iter().filter(|(host, _)| !lane.synced.contains(host));
         let (overdue, early): (Vec<_>, Vec<_>) =
-            not_synced.partition(|(_, silent_at)| **silent_at <= context.heard(now));
+            not_synced.partition(|(_, silent_at)| **silent_at <= context.caught_up_to(now));
         if let Some(at) = early.into_iter().map(|(_, silent_at)| *silent_at).min() {
             lane.look_by(at);
         }
@@ -258,8 +261,8 @@ fn silent_hosts(
         let at = match lanes.get(host.id).map(Lane::evidence).filter(|it| !it.is_queued)?.session {
             SessionEvidence::Up { .. } => return None,
             SessionEvidence::Awaited { since, .. } if since > installed => since + timing::CA_NEW_HOST,
-            // It has answered while the pool had this CA. Unless it has started then or since, it is more
-            // likely down, and the copy would hang.
+            // The host has answered while the pool had this CA. Unless it has started then or since, it is
+            // more likely down, and the copy would hang.
             SessionEvidence::Down { since, .. } if since > installed => {
                 let started = lane.settling.enabled_at(uuid).filter(|at| since < *at + timing::XAPI_START)?;
                 started.max(since) + timing::CA_SILENCE

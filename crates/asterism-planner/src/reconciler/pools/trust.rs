@@ -12,7 +12,7 @@ use crate::{
 };
 
 impl Pools {
-    /// The pool has refused the stored account in all attempts.
+    /// Records that the pool has refused the stored account in all attempts.
     pub fn take_refusal(&mut self, pool: PoolId) {
         if let Some(lane) = self.pools.get_mut(&pool) {
             lane.is_refusal_due = true;
@@ -34,7 +34,7 @@ impl Pools {
         outbox.push(Action::Propose(Operation::RecordPoolReport { pool, epoch, report }));
     }
 
-    /// The log has answered to a report.
+    /// Takes the log's answer to a proposed [`PoolReport`].
     pub fn take_trust_outcome(
         &mut self,
         context: &Context,

@@ -10,13 +10,15 @@ use crate::{
     layout::{budget::Budget, links::Fabric, participants::Participants},
 };
 
-/// Never too few. A host that changed itself, or whose BFD interval changed, is compared as a whole.
+/// The hosts to compare after a change of the state, each with the networks concerned. The result may name
+/// too many, but never too few. A host that changed itself, or whose BFD interval changed, is compared as a
+/// whole.
 pub fn affected(
     (before, budget_before): (&NetworkState, &Budget),
     (after, budget_after): (&NetworkState, &Budget),
 ) -> BTreeMap<HostId, Scope> {
     let (before, after) = (Participants::of(before), Participants::of(after));
-    let mut found = Affected::default();
+    let mut found = AffectedHosts::default();
     let ids = |members: &Participants<'_>| {
         members.state().networks_and_trunks().map(|network| network.id).collect::<BTreeSet<NetworkId>>()
     };
@@ -40,11 +42,11 @@ pub fn affected(
 }
 
 #[derive(Default)]
-struct Affected {
+struct AffectedHosts {
     scopes: BTreeMap<HostId, Scope>,
 }
 
-impl Affected {
+impl AffectedHosts {
     fn add(&mut self, host: HostId, network: NetworkId) {
         self.scopes.entry(host).or_insert_with(Scope::none).add(network);
     }
@@ -151,10 +153,10 @@ impl Affected {
 
 /// What a host's target contains about one of its peers in a network.
 #[derive(PartialEq, Eq)]
-enum End {
-    /// With its position in the order of preference.
+enum TunnelDirection {
+    /// `preference` is the position among the host's uplinks; 0 is the first uplink.
     Uplink {
-        place: usize,
+        preference: usize,
     },
     Downlink {
         is_drained: bool,
@@ -177,17 +179,17 @@ fn ends(
     members: &Participants<'_>,
     network: NetworkId,
     pools: Option<&[PoolId]>,
-) -> BTreeMap<HostId, BTreeMap<HostId, End>> {
-    let mut ends: BTreeMap<HostId, BTreeMap<HostId, End>> = BTreeMap::new();
+) -> BTreeMap<HostId, BTreeMap<HostId, TunnelDirection>> {
+    let mut ends: BTreeMap<HostId, BTreeMap<HostId, TunnelDirection>> = BTreeMap::new();
     let Some(network) = members.state().network_or_trunk(network) else { return ends };
     let Some(fabric) = Fabric::of(members, network) else { return ends };
     let pools = network.pools.keys().filter(|pool| pools.is_none_or(|pools| pools.contains(pool)));
     for host in pools.flat_map(|pool| members.of_star(network, *pool)) {
         let (host, uplinks) = (host.id, fabric.uplinks(host));
-        for (place, uplink) in uplinks.into_iter().enumerate() {
+        for (preference, uplink) in uplinks.into_iter().enumerate() {
             let is_drained = members.get(uplink).is_some_and(|above| fabric.is_drained(above, host));
-            ends.entry(host).or_default().insert(uplink, End::Uplink { place });
-            ends.entry(uplink).or_default().insert(host, End::Downlink { is_drained });
+            ends.entry(host).or_default().insert(uplink, TunnelDirection::Uplink { preference });
+            ends.entry(uplink).or_default().insert(host, TunnelDirection::Downlink { is_drained });
         }
     }
     ends

@@ -12,22 +12,23 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{HostId, NetworkId, PortRole, Rank, TargetBridge};
 
-use self::steps::{Move, Situation};
-use super::orders::Order;
+use self::steps::{BondMove, SteeringInput};
+use super::orders::BondOrder;
 use crate::{
     base::{scope::Scope, tick::Tick, timing::FlapDamping},
     evidence::View,
     layout::links::Fabric,
     reconciler::{
         base::{Context, Wait},
-        hosts::{Lanes, Seen, Stale},
+        hosts::{Lanes, PictureUpdate, StaleComparison},
     },
 };
 
+/// The bonds that the leader is bringing to their first uplinks, in all networks.
 #[derive(Default)]
 pub struct Steering {
     /// The hosts that do not simply use their first uplink.
-    moves: BTreeMap<NetworkId, Moves>,
+    moves: BTreeMap<NetworkId, BondMoves>,
     /// By network: the revision of its choices, and how often each host was steered since.
     flaps: BTreeMap<NetworkId, (u64, BTreeMap<HostId, FlapDamping>)>,
     /// The networks to examine, each with the hosts that may need a move now.
@@ -37,11 +38,15 @@ pub struct Steering {
     deadlines: BTreeMap<NetworkId, Tick>,
 }
 
-type Moves = BTreeMap<HostId, Move>;
+type BondMoves = BTreeMap<HostId, BondMove>;
 
 impl Steering {
-    pub fn observe(&mut self, context: &Context, seen @ Seen { host, picture, now, .. }: Seen<'_>) {
-        let Some(before) = seen.before.filter(|_| !seen.is_new_session) else {
+    pub fn observe(
+        &mut self,
+        context: &Context,
+        update @ PictureUpdate { host, picture, now, .. }: PictureUpdate<'_>,
+    ) {
+        let Some(before) = update.before.filter(|_| !update.is_new_session) else {
             return self.reconsider(context, host, &Scope::All, now);
         };
         let soon = now + context.settings.plan_delay;
@@ -52,10 +57,10 @@ impl Steering {
                 self.schedule(network, Some(host), soon);
             }
         }
-        seen.changed.iter().for_each(|[_, tunnel]| self.schedule(tunnel.network, Some(host), soon));
+        update.changed_tunnels.iter().for_each(|[_, tunnel]| self.schedule(tunnel.network, Some(host), soon));
     }
 
-    /// The host's uplinks in these networks may have changed.
+    /// Schedules a look at a host whose uplinks in these networks may have changed.
     pub fn reconsider(&mut self, context: &Context, host: HostId, scope: &Scope, at: Tick) {
         match scope {
             Scope::Networks(networks) => networks.iter().for_each(|id| self.schedule(*id, Some(host), at)),
@@ -68,7 +73,7 @@ impl Steering {
         }
     }
 
-    /// Something has changed that any move may depend on.
+    /// Schedules a look at all moves, after a change that any of them may depend on.
     pub fn reconsider_moves(&mut self, at: Tick) {
         for network in self.moves.keys().copied().collect::<Vec<_>>() {
             self.schedule(network, None, at);
@@ -97,21 +102,28 @@ impl Steering {
             let before = self.moves.remove(&network).unwrap_or_default();
             let after = match targets.fabric(network) {
                 Some(fabric) => self.examine(
-                    &Situation { fabric: &fabric, budget: targets.budget(), lanes, network, timeouts, now },
+                    &SteeringInput {
+                        fabric: &fabric,
+                        budget: targets.budget(),
+                        lanes,
+                        network,
+                        timeouts,
+                        now,
+                    },
                     &before,
                     hosts,
                 ),
-                None => Moves::new(),
+                None => BondMoves::new(),
             };
             let (had, have) = (changed_rows(&before), changed_rows(&after));
             for (host, _) in had.symmetric_difference(&have) {
-                // It gets the drains together with its tunnels, and keeps its place in the queue.
+                // A queued host gets the drains together with its tunnels, and keeps its place in the queue.
                 if !lanes.awaits_first_tunnels(*host, network) {
-                    lanes.invalidate(Stale::Networks(*host, Scope::of(network)));
+                    lanes.invalidate(StaleComparison::Networks(*host, Scope::of(network)));
                 }
             }
             // A host whose move is due waits for the end of another one.
-            match after.values().filter_map(Move::deadline).filter(|at| *at > now).min() {
+            match after.values().filter_map(BondMove::deadline).filter(|at| *at > now).min() {
                 Some(at) => self.deadlines.insert(network, at),
                 None => self.deadlines.remove(&network),
             };
@@ -121,23 +133,30 @@ impl Steering {
         }
     }
 
-    fn examine(&mut self, situation: &Situation<'_>, before: &Moves, mut hosts: BTreeSet<HostId>) -> Moves {
-        let Situation { fabric, network, now, .. } = *situation;
+    /// The moves of one network after the latest pictures. Due moves begin if their rank has its turn, or if
+    /// they leave a patch.
+    fn examine(
+        &mut self,
+        input: &SteeringInput<'_>,
+        before: &BondMoves,
+        mut hosts: BTreeSet<HostId>,
+    ) -> BondMoves {
+        let SteeringInput { fabric, network, now, .. } = *input;
         let revision = fabric.topology().revision;
         let flaps = self.flaps.remove(&network).filter(|(known, _)| *known == revision);
         let (_, mut flaps) = flaps.unwrap_or_default();
         hosts.extend(before.keys());
         let next = |host: HostId| {
             let flaps = flaps.get(&host).copied().unwrap_or_default();
-            Some((host, situation.next(fabric.takes_part(host)?, before.get(&host), flaps)?))
+            Some((host, input.next(fabric.takes_part(host)?, before.get(&host), flaps)?))
         };
-        let mut moves: Moves = hosts.into_iter().filter_map(next).collect();
+        let mut moves: BondMoves = hosts.into_iter().filter_map(next).collect();
         let rank = next_rank(fabric, &moves, now);
         for (host, bond) in moves.iter_mut().filter(|(_, bond)| bond.is_due(now)) {
             if let Some(its) =
                 fabric.takes_part(*host).filter(|its| bond.leaves_patch() || fabric.rank(its) == rank)
             {
-                *bond = situation.begin(its, bond);
+                *bond = input.begin(its, bond);
                 flaps.entry(*host).or_default().add(now, now);
             }
         }
@@ -148,19 +167,20 @@ impl Steering {
     }
 
     /// The orders for a host's own move, and for those of the hosts below it.
-    pub fn orders(&self, host: HostId, view: View<'_>, bridge: &TargetBridge) -> Vec<Order> {
+    pub fn orders(&self, host: HostId, view: View<'_>, bridge: &TargetBridge) -> Vec<BondOrder> {
         let Some(moves) = self.moves.get(&view.network) else { return Vec::new() };
         let downlinks = bridge.ports.values().filter(|port| port.role == PortRole::Downlink);
         let below = downlinks.flat_map(|port| &port.tunnels).map(|tunnel| tunnel.peer);
         let drained = below.filter(|below| moves.get(below).is_some_and(|bond| bond.drained.contains(&host)));
         let own = moves.get(&host).and_then(|bond| bond.order(view));
-        drained.map(|below| Order::Drain { below }).chain(own).collect()
+        drained.map(|below| BondOrder::Drain { below }).chain(own).collect()
     }
 
-    /// A bond was told its member. If it stays on its patch, its move starts again.
+    /// Records that a transaction selects a member of the host's bond. If the bond stays on its patch, its
+    /// move starts again.
     pub fn selected(&mut self, network: NetworkId, host: HostId, now: Tick) {
         let Some(moves) = self.moves.get_mut(&network) else { return };
-        if moves.get(&host).is_some_and(Move::selects) {
+        if moves.get(&host).is_some_and(BondMove::selects) {
             moves.remove(&host);
             self.schedule(network, Some(host), now);
         }
@@ -173,17 +193,18 @@ impl Steering {
     }
 }
 
-/// The rank whose hosts may move: that of those which do, or else the first with a move that is due.
-fn next_rank(fabric: &Fabric<'_>, moves: &Moves, now: Tick) -> Option<Rank> {
-    let first = |is_meant: &dyn Fn(&Move) -> bool| {
+/// The rank whose hosts may move their bonds: the rank with a running move, or else the rank nearest to the
+/// root with a move that is due.
+fn next_rank(fabric: &Fabric<'_>, moves: &BondMoves, now: Tick) -> Option<Rank> {
+    let first = |is_meant: &dyn Fn(&BondMove) -> bool| {
         let hosts = moves.iter().filter(|(_, bond)| is_meant(bond));
         hosts.filter_map(|(host, _)| fabric.rank(fabric.takes_part(*host)?)).min()
     };
-    first(&Move::is_running).or_else(|| first(&|bond| bond.is_due(now) && !bond.leaves_patch()))
+    first(&BondMove::is_running).or_else(|| first(&|bond| bond.is_due(now) && !bond.leaves_patch()))
 }
 
 /// The hosts whose rows differ from their targets, each with the host whose move causes this.
-fn changed_rows(moves: &Moves) -> BTreeSet<(HostId, HostId)> {
+fn changed_rows(moves: &BondMoves) -> BTreeSet<(HostId, HostId)> {
     let rows = moves.iter().flat_map(|(host, bond)| {
         let own = bond.selects().then_some(*host);
         bond.drained.iter().copied().chain(own).map(|changed| (changed, *host))

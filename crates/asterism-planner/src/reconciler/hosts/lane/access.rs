@@ -5,7 +5,7 @@ use asterism_model::{CertificateFingerprint, Host, NetworkState, OvsdbEndpoint, 
 use super::Lane;
 use crate::base::tick::Tick;
 
-/// How a host is reached.
+/// The endpoint of a host's OVSDB, and what identifies the host. A change of these needs a new session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostAccess {
     pub endpoint: OvsdbEndpoint,
@@ -35,7 +35,7 @@ impl Lane {
         std::mem::replace(&mut self.access, access) != self.access
     }
 
-    /// Where to connect again.
+    /// Prepares a new session, and returns the endpoint for it.
     pub fn reconnect(&mut self) -> OvsdbEndpoint {
         // No attempt has failed yet, so `--wait` must not skip the host as unreachable.
         self.last_error = None;

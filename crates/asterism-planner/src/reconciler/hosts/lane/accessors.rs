@@ -11,7 +11,7 @@ use super::{Lane, postponed::Postponed};
 use crate::{
     base::{scope::Scope, tick::Tick},
     evidence::{HostEvidence, picture::Picture},
-    reconciler::hosts::{holding::Holding, phase::Phase},
+    reconciler::hosts::{holding::HeldPorts, phase::Phase},
     rows::diff::Conflict,
 };
 
@@ -44,21 +44,21 @@ impl Lane {
         &self.awaits_pool
     }
 
-    pub fn holding(&self) -> &Holding {
-        &self.holding
+    pub fn held_ports(&self) -> &HeldPorts {
+        &self.held_ports
     }
 
-    /// See [`Holding::take_news`].
+    /// See [`HeldPorts::take_news`].
     pub fn take_news(&mut self) -> Option<Scope> {
-        self.holding.take_news()
+        self.held_ports.take_news()
     }
 
     /// Whether a write in this network still has no known outcome.
     pub fn awaits_outcome(&self, network: NetworkId) -> bool {
-        self.phase.is_under_way() && self.holding.sent().contains_key(&network)
+        self.phase.is_under_way() && self.held_ports.sent().contains_key(&network)
     }
 
-    /// Whether that write is more than a flush.
+    /// Whether a write in this network still has no known outcome, and is more than a flush.
     pub fn awaits_change(&self, network: NetworkId) -> bool {
         self.awaits_outcome(network) && self.changed.contains(network)
     }

@@ -1,4 +1,4 @@
-//! Which networks a lane has to compare again.
+//! A lane's *agenda*: the networks in which its host must be compared with its target again.
 
 use std::collections::BTreeSet;
 
@@ -12,18 +12,20 @@ impl Lane {
         self.agenda.extend(scope);
     }
 
-    /// Only `Lanes` calls this, since it keeps the list of such hosts.
+    /// Records what a comparison within `scope` has postponed. Only `Lanes` calls this, since it keeps the
+    /// list of hosts with postponed changes.
     pub(in crate::reconciler::hosts) fn postpone(&mut self, scope: &Scope, postponed: Postponed) {
         self.postponed.update(scope, postponed);
     }
 
-    /// Schedules the selected networks in which it has withheld a tunnel.
+    /// Schedules the selected networks in which the lane has withheld a tunnel.
     pub fn schedule_withheld(&mut self, is_selected: impl Fn(NetworkId) -> bool) {
         let withheld = self.postponed.withheld.keys();
         withheld.filter(|it| is_selected(**it)).for_each(|network| self.agenda.add(*network));
     }
 
-    /// Schedules networks where it has kept an old tunnel or address, or steered a bond, for such peers.
+    /// Schedules the networks in which the lane has kept an old tunnel or address, or steered a bond, for the
+    /// selected peers.
     pub fn schedule_kept(&mut self, is_selected: impl Fn(&BTreeSet<HostId>) -> bool) {
         let Postponed { leaving, readdressing, steered, .. } = &self.postponed;
         let kept = leaving.iter().chain(readdressing).chain(steered);
@@ -35,11 +37,12 @@ impl Lane {
         self.is_ready() && !self.agenda.is_empty()
     }
 
-    /// Whether it is ready, and has nothing to compare.
+    /// Whether the lane is ready, and has nothing to compare.
     pub(super) fn is_compared(&self) -> bool {
         self.is_ready() && self.agenda.is_empty() && !self.has_deferred()
     }
 
+    /// Keeps these networks off the agenda until the host's turn in the rollout, or its next comparison.
     pub fn defer(&mut self, scope: Scope) {
         self.deferred.extend(scope);
     }
@@ -56,6 +59,7 @@ impl Lane {
             && self.picture().is_some_and(|picture| picture.ports_of(network).next().is_none())
     }
 
+    /// Moves the deferred networks to the agenda.
     pub fn admit_deferred(&mut self, now: Tick) {
         if self.has_deferred() {
             self.admitted_at = now;
@@ -63,7 +67,7 @@ impl Lane {
         }
     }
 
-    /// With the deferred networks.
+    /// All networks that are yet to be compared, including the deferred ones.
     pub fn agenda(&self) -> Scope {
         let mut all = self.agenda.clone();
         all.extend(self.deferred.clone());

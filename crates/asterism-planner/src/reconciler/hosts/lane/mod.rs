@@ -1,7 +1,7 @@
 //! The lane of one host: its session, its picture, and what was sent to it. A lane never waits for another
 //! host.
 //!
-//! Its cycle is: claim the fence, read, compare, write, read. If a write has no answer, its outcome is
+//! The cycle is: claim the fence, read, compare, write, read. If a write has no answer, its outcome is
 //! unknown. The lane then claims the host with a greater fence, which excludes the write, and reads again.
 
 mod access;
@@ -17,7 +17,7 @@ use std::{
 
 use asterism_model::{Fence, HostId, NetworkId, Outcome, StoredFence};
 
-use super::{holding::Holding, phase::Phase, rows};
+use super::{holding::HeldPorts, phase::Phase, rows};
 use crate::{
     base::{
         scope::Scope,
@@ -36,13 +36,13 @@ pub use self::{
     status::{LaneStatus, Waiting},
 };
 
-/// A host in the reconciler.
+/// All that the reconciler knows about one host, and its one transaction in progress.
 #[derive(Debug)]
 pub struct Lane {
     access: HostAccess,
     phase: Phase,
     evidence: HostEvidence,
-    /// When it was judged dead although it answered, if none of its tunnels has been up since.
+    /// When the host was judged dead although it answered, if none of its tunnels has been up since.
     given_up_alive: Option<Tick>,
     /// The latest picture. Kept when the session is lost, as the last known content of the host.
     picture: Option<Arc<Picture>>,
@@ -54,14 +54,14 @@ pub struct Lane {
     was_ready: bool,
     /// The greatest revision of any fence that was sent.
     sent_revision: u64,
-    holding: Holding,
+    held_ports: HeldPorts,
     /// The networks that the last transaction changes. A flush is no change.
     changed: Scope,
     /// The networks to compare when the lane is ready.
     agenda: Scope,
-    /// Further ones, which wait for the host's turn or for any other comparison.
+    /// New networks, which wait for the host's turn in the rollout or for any other comparison.
     deferred: Scope,
-    /// When it last had its turn.
+    /// When the host last had its turn in the rollout.
     admitted_at: Tick,
     postponed: Postponed,
     /// Conflicts with foreign rows.
@@ -87,7 +87,7 @@ impl Lane {
             is_confirmed: false,
             was_ready: false,
             sent_revision: 0,
-            holding: Holding::default(),
+            held_ports: HeldPorts::default(),
             changed: Scope::none(),
             agenda: Scope::All,
             deferred: Scope::none(),
@@ -161,7 +161,7 @@ impl Lane {
         };
         let lagged = self.picture.as_ref().is_some_and(|before| before.lags);
         if !changed.is_empty() || lagged != picture.lags {
-            self.holding.show(picture.layouts(), picture.lags);
+            self.held_ports.show(picture.layouts(), picture.lags);
         }
         self.agenda.extend(changed);
         // Comparisons do not otherwise depend on BFD, or on the member that a bond uses.
@@ -190,14 +190,14 @@ impl Lane {
         }
     }
 
-    /// The host answers with the database of another host. So it has no picture, no tunnels and no VMs.
-    /// Returns whether this is new.
+    /// Blocks a host that answers with the database of another host. It then has no picture, no tunnels and
+    /// no VMs. Returns whether this is new.
     pub fn block_duplicate(&mut self, why: String, now: Tick) -> bool {
         let is_new = self.picture.is_some() || !self.evidence.answers();
         self.evidence = HostEvidence::new(self.open_session(now));
         (self.picture, self.lags_since) = (None, None);
-        self.holding.show(Layouts::new(), false);
-        self.holding.mark_known();
+        self.held_ports.show(Layouts::new(), false);
+        self.held_ports.mark_known();
         self.block(why);
         is_new
     }
@@ -215,7 +215,7 @@ impl Lane {
         }
     }
 
-    /// It is replaced although it is alive, since it has no path to the root.
+    /// Counts a flap for a center that is replaced although it is alive, since it has no path to the root.
     pub fn cut_off(&mut self, now: Tick) {
         let lost = self.evidence.paths.values().filter_map(|path| match path {
             Path::Down { since } => Some(*since),
@@ -229,7 +229,7 @@ impl Lane {
     fn follow_fence(&mut self, is_same: bool, leadership: Leadership, now: Tick) {
         let stored = self.stored_fence();
         if leadership.wrote(&stored).is_none() {
-            self.holding.mark_unknown();
+            self.held_ports.mark_unknown();
         }
         match (&self.phase, stored) {
             // The obstacle is still there.
@@ -256,13 +256,13 @@ impl Lane {
         }
     }
 
-    /// The picture shows our last write, so nothing else can be in progress.
+    /// Makes the lane ready. The picture shows our last write, so nothing else can be in progress.
     fn mark_known(&mut self, fence: Fence) {
         self.phase = Phase::Ready { fence };
-        self.holding.mark_known();
+        self.held_ports.mark_known();
     }
 
-    /// Something is unknown: claim the host (again), then compare everything.
+    /// Schedules a new claim and then a comparison of everything, since the host's content is unknown.
     pub fn unclaim(&mut self, not_before: Tick) {
         self.phase = Phase::Unclaimed { not_before };
         self.agenda = Scope::All;
@@ -272,7 +272,7 @@ impl Lane {
         self.evidence.is_queued = !self.evidence.answers();
     }
 
-    /// The session is lost. Returns whether this is new.
+    /// Records that the host has no session. Returns whether it had one.
     pub fn lose_session(&mut self, why: String, now: Tick) -> bool {
         self.given_up_alive = None;
         self.evidence.is_queued = false;
@@ -299,7 +299,7 @@ impl Lane {
         self.stored_fence() == StoredFence::Absent && !self.is_confirmed
     }
 
-    /// The log confirms that we led after the host was seen in this state.
+    /// Permits the claim, since a leadership check has succeeded after the host was seen with this fence.
     pub fn confirm(&mut self, now: Tick) {
         self.is_confirmed = matches!(self.phase, Phase::Unclaimed { .. });
         self.retry_claim(now);
@@ -391,13 +391,13 @@ impl Lane {
         deadline: Tick,
     ) -> Fence {
         self.changed = changed;
-        self.holding.send(layouts);
+        self.held_ports.send(layouts);
         let fence = self.next_fence(leadership, revision);
         self.phase = Phase::InFlight { fence, deadline };
         fence
     }
 
-    /// Whether it waits for the answer to the transaction with this fence.
+    /// Whether the lane waits for the answer to the transaction with this fence.
     pub fn is_in_flight(&self, sent: Fence) -> bool {
         matches!(self.phase, Phase::InFlight { fence, .. } if fence == sent)
     }
@@ -425,7 +425,7 @@ impl Lane {
                 let until = now + settings.pause(self.refusals);
                 self.refusals = self.refusals.saturating_add(1);
                 // Nothing was changed.
-                self.holding.take_back();
+                self.held_ports.take_back();
                 match leadership.wrote(&self.stored_fence()) {
                     Some(stored) => self.phase = Phase::BackingOff { fence: stored, until },
                     None => self.unclaim(until),
@@ -438,7 +438,7 @@ impl Lane {
         }
     }
 
-    /// The pause after a refusal is over.
+    /// Ends the pause after a refusal, and compares everything again.
     pub fn resume(&mut self, fence: Fence) {
         self.phase = Phase::Ready { fence };
         self.agenda = Scope::All;
@@ -488,7 +488,7 @@ impl Lane {
         before != self.evidence.blocked_networks
     }
 
-    /// The peers with a tunnel that is up.
+    /// Whether the host has a tunnel to this peer that is up.
     pub fn is_up(&self, peer: HostId) -> bool {
         matches!(self.evidence.paths.get(&peer), Some(Path::Up { .. }))
     }

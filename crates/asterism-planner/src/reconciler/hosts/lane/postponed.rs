@@ -2,6 +2,8 @@
 
 use crate::{base::scope::Scope, layout::loop_guard::Peers};
 
+/// Where a host differs from its target on purpose, because it waits for other hosts. Each field has the
+/// peers concerned, by network.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Postponed {
     /// Tunnels that might close a loop.
@@ -10,7 +12,7 @@ pub struct Postponed {
     pub leaving: Peers,
     /// Tunnels that keep their addresses, or those of their BFD, until their other ends can change too.
     pub readdressing: Peers,
-    /// The hosts for whose changes of uplink the rows differ from the target now.
+    /// Tunnels that the host drains, so that the bonds of these peers move to another uplink.
     pub steered: Peers,
 }
 

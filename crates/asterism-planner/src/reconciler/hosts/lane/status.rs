@@ -34,9 +34,10 @@ pub struct LaneStatus {
     /// The revision whose target the host has, except for ports to hosts that do not answer; `None` while
     /// there is something to do.
     pub settled_at: Option<u64>,
-    /// The networks in which it waits for other hosts; `None` while it has something to compare or write.
+    /// The networks in which the host waits for other hosts; `None` while it has something to compare or
+    /// write.
     pub waits_in: Option<BTreeSet<NetworkId>>,
-    /// When it last had its turn for new networks; `None` while other hosts get them first.
+    /// When the host last had its turn for new networks; `None` while other hosts get them first.
     pub admitted_at: Option<Tick>,
     pub postponed: Postponed,
     pub conflicts: Vec<String>,
@@ -48,12 +49,12 @@ pub struct LaneStatus {
     pub waiting_ports: BTreeMap<String, Waiting>,
 }
 
-/// Why a port is not where a VM runs.
+/// Why a VM's port exists on a host although the VM does not run there, as during a migration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Waiting {
-    /// Its VM runs on another port, and may arrive here. It needs no unicast until then.
+    /// The VM runs on another port, and may arrive here. This port needs no unicast until then.
     ForItsVm,
-    /// Its VM has left, is paused, or is on a host that does not answer.
+    /// The VM has left, is paused, or is on a host that does not answer.
     Unused,
 }
 
@@ -76,7 +77,7 @@ impl Lane {
         self.is_ready() || self.phase == Phase::Disconnected && self.was_ready
     }
 
-    /// `waits` are the networks in which it waits for a host that responds.
+    /// The lane as operators see it. `waits` are the networks in which it waits for a host that responds.
     pub fn status(&self, host: HostId, revision: u64, waits: impl Iterator<Item = NetworkId>) -> LaneStatus {
         let Postponed { leaving, steered, .. } = &self.postponed;
         let waits: BTreeSet<_> = leaving.keys().chain(steered.keys()).copied().chain(waits).collect();

@@ -63,7 +63,7 @@ fn take_outcome(lane: &mut Lane, sent: Fence, outcome: Outcome) {
 
 /// The peers that the host may have tunnels to; `None`: to anyone.
 fn may_hold(lane: &Lane) -> Option<Vec<HostId>> {
-    Some(lane.holding.layouts()?.1.flat_map(BTreeMap::values).flat_map(Layout::peers).collect())
+    Some(lane.held_ports.layouts()?.1.flat_map(BTreeMap::values).flat_map(Layout::peers).collect())
 }
 
 #[test]

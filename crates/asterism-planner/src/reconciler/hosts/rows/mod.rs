@@ -95,8 +95,9 @@ fn unshared_probes(one: &ObservedHost, other: &ObservedHost) -> impl Iterator<It
         .map(|it| it.id.network)
 }
 
-/// See the names in [`asterism_model::target`], [`asterism_model::gateway`], [`asterism_model::vlan_probe`],
-/// [`asterism_model::trunk`] and [`asterism_model::firewall_rows`].
+/// Whether a foreign row's name might collide with one of ours. See the names in [`asterism_model::target`],
+/// [`asterism_model::gateway`], [`asterism_model::vlan_probe`], [`asterism_model::trunk`] and
+/// [`asterism_model::firewall_rows`].
 fn is_spelt_like_ours(name: &str) -> bool {
     ["ast", "asf", "asg", "at", "au", "ag", "av", "an", "am", "aq", "ap", "ab"]
         .iter()

@@ -1,7 +1,7 @@
 //! Finds the slow tunnels between two hosts whose sentinel has failed ([`crate::budget`]).
 //!
-//! Their own BFD would notice the failure late. The table of tunnels lists these *suspects* as down, until
-//! the sentinel is up again or their own BFD has had time to decide.
+//! The BFD of a slow tunnel would notice the failure late. The table of tunnels lists these *suspects* as
+//! down, until the sentinel is up again or their own BFD has had time to decide.
 
 use asterism_model::{
     BfdState, HostId, NetworkId, ObservedBridge, ObservedHost, ObservedInterface,
@@ -73,7 +73,8 @@ fn is_intact(
         && !lanes.get(peer).is_some_and(|lane| lane.awaits_change(network))
 }
 
-/// Adopted tunnels may lack their own address.
+/// Whether two tunnels have the same type, addresses and IPsec mark, so that they fail together. Adopted
+/// tunnels may lack their local address.
 fn has_same_route(one: &ObservedInterface, other: &ObservedInterface) -> bool {
     let both = |key| (one.options.get(key), other.options.get(key));
     one.kind == other.kind

@@ -126,7 +126,7 @@ impl Fixture {
         }
     }
 
-    /// The same, and the pool's database is written to disk.
+    /// Settles, and waits until the pool's database is written to disk.
     fn settle_and_save(&mut self) {
         self.settle();
         self.wait(Duration::from_secs(1));

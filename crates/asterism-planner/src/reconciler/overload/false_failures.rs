@@ -1,8 +1,11 @@
-//! Counts the false alarms of BFD, and blames them on a host or on a link between pools.
+//! Counts the false failures of BFD, and blames them on a host or on a link between pools.
+//!
+//! A *false failure* is a tunnel that goes down and returns within [`timing::FALSE_ALARM`], although nobody
+//! has changed it.
 //!
 //! A single bad path looks like a busy host, so most peers must agree, and most peers in the host's own pool.
-//! Both ends see each alarm; it counts against the one that has trouble with more peers. Alarms between pools
-//! that neither end explains count against the link.
+//! Both ends see each failure; it counts against the end that has trouble with more peers. Failures between
+//! pools that neither end explains count against the link.
 //!
 //! Test packets overrule this where they show a lossy host. They can't replace it: a switch that stalls
 //! delays them, and loses none.
@@ -17,21 +20,24 @@ use crate::{
     reconciler::{base::Context, hosts::Lanes},
 };
 
-/// This many false alarms within [`timing::ALARM_WINDOW`] make a path or a link unstable.
-pub const ALARMS: usize = 4;
+/// This many false failures within [`timing::ALARM_WINDOW`] make a path or a link unstable. With a lower
+/// value, a few isolated pauses would slow the detection of real failures for minutes. With a higher one,
+/// traffic would be interrupted more often before BFD is relaxed.
+pub const UNSTABLE_AFTER_FAILURES: usize = 4;
 
-/// By host and peer: the last false alarms, oldest first.
+/// By host and peer: the last false failures, oldest first.
 #[derive(Default)]
-pub struct Alarms(BTreeMap<HostId, BTreeMap<HostId, VecDeque<Interruption>>>);
+pub struct FalseFailures(BTreeMap<HostId, BTreeMap<HostId, VecDeque<Interruption>>>);
 
-impl Alarms {
-    /// Returns whether the alarm is new. Both ends and all networks report the same pause.
-    pub fn add(&mut self, [host, peer]: [HostId; 2], alarm: Interruption) -> bool {
-        let alarms = self.0.entry(host).or_default().entry(peer).or_default();
-        let is_new = alarms.back().is_none_or(|last| last.ended < alarm.began);
+impl FalseFailures {
+    /// Records a false failure, and returns whether it is new. Both ends and all networks report the same
+    /// pause.
+    pub fn add(&mut self, [host, peer]: [HostId; 2], failure: Interruption) -> bool {
+        let failures = self.0.entry(host).or_default().entry(peer).or_default();
+        let is_new = failures.back().is_none_or(|last| last.ended < failure.began);
         if is_new {
-            alarms.push_back(alarm);
-            alarms.drain(..alarms.len().saturating_sub(ALARMS));
+            failures.push_back(failure);
+            failures.drain(..failures.len().saturating_sub(UNSTABLE_AFTER_FAILURES));
         }
         is_new
     }
@@ -49,43 +55,48 @@ impl Alarms {
     }
 }
 
-/// The alarms at one moment.
-pub struct Blame<'a> {
-    pub alarms: &'a Alarms,
+/// Decides which host or link has caused the recent false failures.
+pub struct FailureBlame<'a> {
+    pub failures: &'a FalseFailures,
     pub state: &'a NetworkState,
     pub lanes: &'a Lanes,
     pub measured: &'a PathTable,
     pub now: Tick,
 }
 
-impl Blame<'_> {
+impl FailureBlame<'_> {
     pub fn is_overloaded(&self, host: HostId) -> bool {
         if self.measured.is_lossy(host) {
-            return self.peers_with(ALARMS, host).next().is_some();
+            return self.peers_with(UNSTABLE_AFTER_FAILURES, host).next().is_some();
         }
-        // The other peers may not have reported the last alarm yet.
-        let troubled = |host| self.peers_with(ALARMS - 1, host);
+        // The other peers may not have reported the last failure yet.
+        let troubled = |host| self.peers_with(UNSTABLE_AFTER_FAILURES - 1, host);
         let own = troubled(host).count();
         let is_to_blame = |peer| {
             self.measured.is_lossy(peer)
                 || troubled(peer).count() > own && self.points_to(peer, troubled(peer))
         };
-        self.points_to(host, self.peers_with(ALARMS, host).filter(|peer| !is_to_blame(*peer)))
+        self.points_to(
+            host,
+            self.peers_with(UNSTABLE_AFTER_FAILURES, host).filter(|peer| !is_to_blame(*peer)),
+        )
     }
 
     pub fn is_lossy(&self, link: PoolLink) -> bool {
         let [near, far] = link.pools().map(|pool| {
-            let hosts = self.alarms.0.keys().copied().filter(|host| self.state.pool_of(*host) == Some(pool));
+            let hosts =
+                self.failures.0.keys().copied().filter(|host| self.state.pool_of(*host) == Some(pool));
             BTreeSet::from_iter(hosts.filter(|host| {
                 !self.measured.is_lossy(*host) && !self.points_to(*host, self.peers_with(1, *host))
             }))
         });
-        let paths = near.iter().flat_map(|host| &self.alarms.0[host]).filter(|(peer, _)| far.contains(peer));
-        let mut alarms = Vec::from_iter(paths.flat_map(|(_, alarms)| self.recent(alarms)));
+        let paths =
+            near.iter().flat_map(|host| &self.failures.0[host]).filter(|(peer, _)| far.contains(peer));
+        let mut failures = Vec::from_iter(paths.flat_map(|(_, failures)| self.recent(failures)));
         // One interruption of the link stops all of its paths, and counts once.
-        alarms.sort_by_key(|alarm| alarm.ended);
-        alarms.dedup_by(|next, counted| next.began <= counted.ended);
-        alarms.len() >= ALARMS
+        failures.sort_by_key(|failure| failure.ended);
+        failures.dedup_by(|next, counted| next.began <= counted.ended);
+        failures.len() >= UNSTABLE_AFTER_FAILURES
     }
 
     /// Whether trouble with these peers has its cause in the host.
@@ -99,26 +110,26 @@ impl Blame<'_> {
         let is_not_a_link = if all.iter().any(|(link, _)| link.is_none()) {
             inside(&troubled) * 2 > inside(&answering)
         } else {
-            // It has no tunnel inside its pool that longer intervals would slow down.
+            // The host has no tunnel inside its pool that longer intervals would slow down.
             troubled.iter().any(|link| *link != troubled[0]) || self.state.level() < FeatureLevel::POOL_LINKS
         };
         is_not_a_link && troubled.len() * 2 > answering.len()
     }
 
-    /// The peers with which a host had at least so many recent false alarms.
+    /// The peers with which a host had `least` or more recent false failures.
     fn peers_with(&self, least: usize, host: HostId) -> impl Iterator<Item = HostId> {
-        let peers = self.alarms.0.get(&host).into_iter().flatten();
-        peers.filter(move |(_, alarms)| self.recent(alarms).count() >= least).map(|(peer, _)| *peer)
+        let peers = self.failures.0.get(&host).into_iter().flatten();
+        peers.filter(move |(_, failures)| self.recent(failures).count() >= least).map(|(peer, _)| *peer)
     }
 
-    fn recent(&self, alarms: &VecDeque<Interruption>) -> impl Iterator<Item = Interruption> {
-        alarms.iter().copied().filter(|alarm| alarm.is_recent(self.now))
+    fn recent(&self, failures: &VecDeque<Interruption>) -> impl Iterator<Item = Interruption> {
+        failures.iter().copied().filter(|failure| failure.is_recent(self.now))
     }
 }
 
 /// Whether a tunnel was down briefly and by itself. New ports, addresses and keys interrupt it too, and so
 /// does any change of its BFD settings while the session starts.
-pub fn is_false_alarm(
+pub fn is_false_failure(
     context: &Context,
     lanes: &Lanes,
     host: HostId,

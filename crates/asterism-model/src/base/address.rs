@@ -17,14 +17,14 @@ pub enum Machine {
     Name(String),
 }
 
-/// A text that names no machine.
+/// A text that is neither an IP address nor a DNS name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "`{0}` is neither an IP address nor a DNS name; expected for example 10.0.0.1, fd00::1 or node1.example"
 )]
 pub struct MachineError(String);
 
-/// The address of a replica, displayed as it was written. [`HostPort::is_same`] compares two addresses.
+/// The address of a controller, displayed as it was written. [`HostPort::is_same`] compares two addresses.
 #[derive(Debug, Clone)]
 pub struct HostPort {
     text: String,
@@ -41,16 +41,18 @@ pub struct AddressError {
     expected: String,
 }
 
+/// The valid form of an address, for error messages.
 const HOST_PORT: &str = "HOST:PORT, for example 10.0.0.1:7400, node1.example:7400 or [fd00::1]:7400";
 
-/// Longest DNS name and longest part of one (RFC 1035 §2.3.4).
+/// The longest DNS name, in bytes (RFC 1035 §2.3.4).
 const MAX_NAME: usize = 253;
+/// The longest part of a DNS name between two dots, in bytes (RFC 1035 §2.3.4).
 const MAX_LABEL: usize = 63;
 
 impl FromStr for Machine {
     type Err = MachineError;
 
-    /// Blanks around it and the brackets of an IPv6 address are left out.
+    /// Ignores surrounding white space, and the brackets of an IPv6 address.
     fn from_str(text: &str) -> Result<Self, MachineError> {
         let text = text.trim();
         if let Some(address) = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
@@ -88,6 +90,7 @@ fn is_name(text: &str) -> bool {
     text.len() <= MAX_NAME && !is_numeric && text.split('.').all(is_label)
 }
 
+/// The default port of a controller.
 const CONTROLLER_PORT: u16 = 7400;
 
 impl HostPort {
@@ -116,7 +119,7 @@ impl HostPort {
         self.port
     }
 
-    /// Whether both lead to the same place, however they are written.
+    /// Whether both addresses have the same host and port, however they are written.
     pub fn is_same(&self, other: &Self) -> bool {
         (&self.host, self.port) == (&other.host, other.port)
     }

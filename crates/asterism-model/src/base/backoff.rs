@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// A pause that doubles from `first` to `longest`.
+/// A pause between attempts. The pause doubles after each failure, from `first` to `longest`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Backoff {
     pub first: Duration,

@@ -34,11 +34,12 @@ pub enum OvsdbEndpoint {
 )]
 pub struct EndpointError(String);
 
-/// What a Unix socket's address holds on Linux less its final NUL (unix(7)).
+/// The longest path of a Unix socket on Linux, in bytes and without the final NUL (unix(7)).
 const MAX_PATH: usize = 107;
 
 impl OvsdbEndpoint {
-    /// Identifies the server: equal for plain TCP, TLS, and the IPv4-mapped form of an address.
+    /// A key that identifies the server, as its socket address or its path. The key is equal for plain TCP,
+    /// for TLS, and for the IPv4-mapped form of an address.
     pub fn server(&self) -> (Option<SocketAddr>, &str) {
         match self {
             Self::Tcp(address) | Self::Ssl(address) => {
@@ -55,7 +56,7 @@ impl OvsdbEndpoint {
         }
     }
 
-    /// Whether a server can answer there at all.
+    /// Whether a server could listen at this endpoint. Only the form is checked; no connection is made.
     pub fn is_reachable(&self) -> bool {
         match self {
             Self::Tcp(address) | Self::Ssl(address) => {
@@ -85,7 +86,7 @@ impl FromStr for OvsdbEndpoint {
     }
 }
 
-/// An address with or without a port.
+/// Parses `IP:PORT`, or `IP` with the default port of OVSDB.
 fn read_address(text: &str) -> Option<SocketAddr> {
     text.parse::<SocketAddr>().ok().or_else(|| {
         let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text);

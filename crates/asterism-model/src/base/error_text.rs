@@ -1,12 +1,12 @@
 //! Formats an error as one line, for logs, answers and evidence.
 //!
-//! It is in the model because the edge crates depend on the model and not on one another. (The laboratory's
-//! errors are separate.)
+//! The crates that do I/O depend on the model and not on one another, so the model has this function. The
+//! laboratory formats its errors separately.
 
 use std::error::Error;
 
-/// An error and its causes in one line. A cause whose text the line has already is left out: some errors
-/// print theirs.
+/// Joins an error and its causes into one line. A cause is skipped if the line already contains its text,
+/// because some errors print their cause themselves.
 pub fn chain(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();

@@ -1,11 +1,11 @@
 //! Converts between bytes and hexadecimal text.
 
-/// Two lower-case digits for each byte.
+/// Writes each byte as two lower-case digits.
 pub fn encode(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Accepts both cases; `None` unless the text consists of pairs of hexadecimal digits.
+/// Reads digits in upper or lower case. `None` unless the text consists of pairs of hexadecimal digits.
 pub fn decode(text: &str) -> Option<Vec<u8>> {
     let is_hex = text.len().is_multiple_of(2) && text.bytes().all(|digit| digit.is_ascii_hexdigit());
     if !is_hex {

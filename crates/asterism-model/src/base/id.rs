@@ -7,6 +7,8 @@ use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 
+/// Declares an integer id. `Debug` and `Display` write a letter before the number, as in `h3`; `shown with`
+/// gives `Display` another prefix.
 macro_rules! id {
     ($(#[$doc:meta])* $name:ident($inner:ty), $letter:literal) => {
         id!($(#[$doc])* $name($inner), $letter, shown with $letter);
@@ -44,8 +46,8 @@ id!(
     NetworkId(u32), "n"
 );
 id!(
-    /// A controller replica. Chosen by the operator in the node's configuration; a removed one is never used
-    /// again. Messages show the bare number, which is what commands take.
+    /// A controller. The operator chooses the id in the controller's configuration, and the id of a removed
+    /// controller is never used again. Messages show the bare number, which is what commands take.
     NodeId(u64), "c", shown with ""
 );
 id!(
@@ -58,8 +60,8 @@ id!(
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClusterId(pub u128);
 
-/// The data directory of one replica, random, made at its first start. A directory that was lost and made
-/// again has another.
+/// The random id of one controller's data directory, created at the controller's first start. A directory
+/// that was lost and created again has another id.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DirectoryId(pub u128);
 
@@ -67,8 +69,8 @@ pub struct DirectoryId(pub u128);
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RowUuid(pub u128);
 
-/// The `uuid` of an object in a pool's XAPI: what stays when references change (after a restore, or a host's
-/// move).
+/// The `uuid` of an object in a pool's XAPI. Unlike XAPI's references, it stays the same after a restore or a
+/// host's move.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct XapiUuid(pub u128);
 
@@ -81,7 +83,7 @@ pub struct IdError {
     expected: &'static str,
 }
 
-/// What ids without a standard's spelling share.
+/// Implements `Display` and `FromStr` for an id that is written as 32 hexadecimal digits.
 macro_rules! hex {
     ($name:ident, $kind:literal) => {
         impl fmt::Display for $name {
@@ -107,7 +109,7 @@ macro_rules! hex {
 hex!(ClusterId, "cluster id");
 hex!(DirectoryId, "directory id");
 
-/// What both kinds of UUID share: their spelling (RFC 9562 §4).
+/// Implements `Display` and `FromStr` for an id that is written as a UUID (RFC 9562 §4).
 macro_rules! uuid {
     ($name:ident, $kind:literal) => {
         impl fmt::Display for $name {
@@ -142,7 +144,7 @@ fn parse_uuid(text: &str) -> Option<u128> {
     })
 }
 
-/// Exactly 32 hexadecimal digits, or nothing.
+/// `None` unless the text is exactly 32 hexadecimal digits.
 fn parse_hex(text: &str) -> Option<u128> {
     if text.len() != 32 || !text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return None;
@@ -150,6 +152,7 @@ fn parse_hex(text: &str) -> Option<u128> {
     u128::from_str_radix(text, 16).ok()
 }
 
+/// Implements `Debug` and serialization through an id's text form.
 macro_rules! as_text {
     ($name:ident) => {
         impl fmt::Debug for $name {

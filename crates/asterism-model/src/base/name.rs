@@ -1,4 +1,4 @@
-//! Labels that an operator chooses.
+//! The names that operators give to pools, hosts, networks and transports.
 
 use std::{fmt, str::FromStr};
 
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::id::{HostId, PoolId};
 
-/// Longest name, in bytes: a DNS label's, so that a host's name fits anywhere.
+/// The longest name, in bytes. A DNS label has the same limit, so a host's name fits anywhere.
 const MAX_LEN: usize = 63;
 
 /// A text that cannot be a name.
@@ -24,7 +24,6 @@ macro_rules! name {
         pub struct $name(String);
 
         impl $name {
-            /// The name as text.
             pub fn as_str(&self) -> &str {
                 &self.0
             }
@@ -78,7 +77,7 @@ name!(
 );
 
 impl Name {
-    /// The name with a number after it, cut so that it stays a name.
+    /// Appends a number, as in `host-2`. The name is cut first if the result would be too long.
     #[must_use]
     pub fn numbered(&self, number: u32) -> Self {
         let end = format!("-{number}");
@@ -91,7 +90,7 @@ impl Name {
 impl From<HostId> for Name {
     /// The placeholder name of a forgotten host.
     fn from(id: HostId) -> Self {
-        // A letter and digits, which is spelt like a name.
+        // An id is written as a letter and digits, which is a valid name.
         Self(id.to_string())
     }
 }

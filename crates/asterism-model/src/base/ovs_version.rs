@@ -2,13 +2,13 @@
 
 use std::{fmt, str::FromStr};
 
-/// The relevant part of `Open_vSwitch.ovs_version`: `2.17.7` and `3.1.0-1` are 2.17 and 3.1.
+/// The major and minor number of `Open_vSwitch.ovs_version`: `2.17.7` and `3.1.0-1` are 2.17 and 3.1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct OvsVersion(pub u32, pub u32);
 
-/// What older versions lack that Asterism uses, with the first version that has it.
+/// The limitations of old versions of Open vSwitch, each with the first version that does not have it.
 const USED: [(OvsVersion, &str); 4] = [
-    // `Port.protected`, whose change has a switch forget what it learned there.
+    // `Port.protected`. A change of this column also makes a switch forget the addresses learned on the port.
     (
         OvsVersion(2, 7),
         "no meshes; after a failure, frames to a VM that sends nothing may be lost for up to 5 minutes",
@@ -17,7 +17,7 @@ const USED: [(OvsVersion, &str); 4] = [
     (OvsVersion(2, 8), "no encrypted networks"),
     // Interfaces of type `ip6gre`.
     (OvsVersion(2, 10), "no GRE over IPv6"),
-    // Nothing between these is known to be missing; nothing below this one is tested.
+    // No further feature is known to be missing, but no older version is tested.
     (OvsVersion::OLDEST, "not tested"),
 ];
 
@@ -38,7 +38,7 @@ impl OvsVersion {
     }
 }
 
-/// What does not begin with a number is an error.
+/// Fails for a text that does not begin with a number.
 impl FromStr for OvsVersion {
     type Err = ();
 

@@ -1,23 +1,25 @@
 //! Names the invisible and typographic characters that web pages and word processors put into text.
 //!
-//! Every reader of files, variables and arguments adds this to its errors. No other content is quoted, since
-//! it may be a secret.
+//! Every reader of files, variables and arguments adds this explanation to its errors. The explanation quotes
+//! no other content, since the text may be a secret.
 
 use std::{ffi::OsString, fmt};
 
-/// The first such character in a text.
+/// The first invisible or typographic character in a text. `Display` says where it is and how to correct it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Pasted {
     character: char,
+    /// A description of the character, such as `a no-break space`.
     name: &'static str,
-    /// What was probably meant; `None` if the character has no width.
+    /// The plain text that was probably meant; `None` if the character has no width.
     plain: Option<&'static str>,
-    /// `None` in a text of one line.
+    /// The line's number, counted from 1. `None` in a text of one line.
     line: Option<usize>,
 }
 
 impl Pasted {
-    /// Ignores comments that begin with ` # ` or fill a line.
+    /// Finds the first invisible or typographic character. Ignores comments that begin with ` # ` or fill a
+    /// line.
     pub fn find(text: &str) -> Option<Self> {
         let has_lines = text.trim_end_matches('\n').contains('\n');
         text.lines().zip(1..).find_map(|(line, number)| {
@@ -35,7 +37,7 @@ impl Pasted {
         self.plain.is_none_or(|plain| plain == SPACE)
     }
 
-    /// The message with this explanation, if the text needs one.
+    /// Appends an explanation to an error message if `text` contains an invisible or typographic character.
     pub fn explain(message: impl fmt::Display, text: &str) -> String {
         let message = message.to_string();
         match Self::find(text) {
@@ -45,7 +47,8 @@ impl Pasted {
     }
 }
 
-/// One explanation for each argument of a program, and each of our variables, that needs one.
+/// Explains each argument of a program, and each `ASTERISM_` variable, that contains an invisible or
+/// typographic character.
 pub fn notes(
     arguments: impl Iterator<Item = OsString>,
     variables: impl Iterator<Item = (OsString, OsString)>,
@@ -62,6 +65,7 @@ pub fn notes(
 
 const SPACE: &str = "an ordinary space";
 
+/// A description of a suspicious character, and its plain replacement. `None` for an ordinary character.
 fn classify(character: char) -> Option<(&'static str, Option<&'static str>)> {
     Some(match character {
         '\u{a0}' | '\u{2007}' | '\u{202f}' => ("a no-break space", Some(SPACE)),

@@ -1,4 +1,5 @@
-//! Copy-on-write parts of a value.
+//! Copy-on-write parts of a value. This has nothing to do with shared tunnels; see [`crate::trunk`] for
+//! those.
 
 use std::{
     ops::{Deref, DerefMut},
@@ -7,14 +8,17 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-/// Dereferences to its content. A change first copies the content if it is shared. The leader compares states
-/// and pictures with earlier ones, and most parts are the same in both.
+/// A copy-on-write pointer. A clone shares the content, and a change first copies the content if it is
+/// shared.
+///
+/// The leader compares states and pictures with earlier ones, and most parts are the same in both.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Shared<T>(Arc<T>);
 
 impl<T> Shared<T> {
-    /// Whether both are one value in memory, and so equal. Equal values need not be one.
+    /// Whether both point to the same memory, which implies that they are equal. Equal values may still be in
+    /// different memory.
     pub fn is_one_with(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }

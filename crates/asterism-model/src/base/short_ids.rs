@@ -2,7 +2,8 @@
 
 use crate::base::id::NetworkId;
 
-/// The greatest id of networks and hosts: five digits in base 36, two of which and `at-` stay below 15 bytes.
+/// The greatest id of a network or a host: five digits in base 36. A tunnel's name consists of `at`, two ids
+/// and `-`, and so stays below 15 bytes.
 pub const MAX_ID: u32 = 36_u32.pow(5) - 1;
 
 /// The name of a network's bridge: `ast` and the network's id in base 36. At most 10 of the 15 bytes that
@@ -16,7 +17,8 @@ pub fn bridge_network(name: &str) -> Option<NetworkId> {
     from_base36(name.strip_prefix("ast")?).map(NetworkId)
 }
 
-/// Written in base 36 without allocating memory: a leader formats the names of all tunnels very often.
+/// The digits of a number in base 36. Allocates no memory, because a leader formats the names of all tunnels
+/// very often.
 pub(crate) fn base36(mut left: u32) -> impl Iterator<Item = char> {
     // Enough digits for the largest number.
     let mut digits = ['0'; 7];
@@ -29,7 +31,8 @@ pub(crate) fn base36(mut left: u32) -> impl Iterator<Item = char> {
     digits.into_iter().skip(first)
 }
 
-/// One spelling each: no sign, no leading zeros, no capitals.
+/// Parses a number in base 36. Only the form that [`base36`] writes is valid: no sign, no leading zeros, no
+/// capitals.
 pub(crate) fn from_base36(digits: &str) -> Option<u32> {
     let is_shortest = digits == "0" || !digits.starts_with('0');
     let is_plain = digits.bytes().all(|digit| digit.is_ascii_digit() || digit.is_ascii_lowercase());

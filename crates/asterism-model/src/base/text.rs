@@ -18,7 +18,7 @@ pub enum TextError {
 /// lines.
 ///
 /// # Errors
-/// It is not in UTF-8.
+/// The bytes are not UTF-8.
 pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, TextError> {
     // UTF-8 text has no NUL, while UTF-16 without a byte-order mark has one in every other byte.
     if bytes.starts_with(&[0xff, 0xfe]) || bytes.starts_with(&[0xfe, 0xff]) || bytes.contains(&0) {
@@ -38,7 +38,7 @@ pub fn first_line(text: &str) -> Option<&str> {
     text.lines().next().filter(|line| !line.is_empty())
 }
 
-/// A parser's message without the name of the Rust type that it expected.
+/// Rewords a parser's message for users: a Rust type after `expected`, such as `u16`, becomes plain words.
 pub fn without_type_names(message: &str) -> String {
     let Some((found, rest)) = message.rsplit_once(", expected ") else { return message.to_owned() };
     let (expected, rest) = rest.split_at(rest.find(['\n', ';']).unwrap_or(rest.len()));

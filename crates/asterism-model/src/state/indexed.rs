@@ -21,6 +21,7 @@ use crate::{
     },
 };
 
+/// A record that belongs to one or more pools.
 pub(crate) trait InPools {
     fn pools(&self) -> impl Iterator<Item = PoolId>;
 }
@@ -37,7 +38,8 @@ impl InPools for PrivateNetwork {
     }
 }
 
-/// Two hosts can only conflict if they have one of these in common.
+/// An address of a host: that of its OVSDB server, or of a transport. Two hosts can only conflict if they
+/// have such an address in common.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Address {
     Server { socket: Option<SocketAddr>, path: String },
@@ -59,7 +61,8 @@ impl Address {
     }
 }
 
-/// Dereferences to the records, and is stored and compared as they are.
+/// A map of records by id, with indexes by pool and by address. It dereferences to the map. Only the map is
+/// stored and compared.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(transparent)]
 pub(crate) struct Indexed<Id: Ord, Record> {
@@ -72,7 +75,7 @@ pub(crate) struct Indexed<Id: Ord, Record> {
 }
 
 impl<Id: Ord + Copy, Record: InPools> Indexed<Id, Record> {
-    /// Ordered by id.
+    /// The records that belong to a pool, ordered by id.
     pub(crate) fn in_pool(&self, pool: PoolId) -> impl Iterator<Item = &Record> + Clone {
         let entries = self.records.iter().flat_map(|(id, record)| record.pools().map(|pool| (pool, *id)));
         self.by_pool.find(pool, entries).map(|id| &self.records[&id])
@@ -91,7 +94,8 @@ impl Indexed<HostId, Host> {
         BTreeSet::from_iter(ids).into_iter().map(|id| &self.records[&id])
     }
 
-    /// Adds or replaces a host. It keeps the indexes, since one change may concern thousands of hosts.
+    /// Adds or replaces a host. The indexes are updated instead of dropped, since one change may concern
+    /// thousands of hosts.
     pub(crate) fn insert(&mut self, id: HostId, host: Host) {
         if let Some(old) = self.records.get(&id) {
             self.by_pool.remove(old.pool, id);
@@ -103,7 +107,8 @@ impl Indexed<HostId, Host> {
     }
 }
 
-/// Sorted entries. They are built on first use, and dropped when the records are borrowed mutably.
+/// A sorted list of keys and ids. The list is built on first use, and dropped when the records are borrowed
+/// mutably.
 #[derive(Clone)]
 struct Index<Key, Id>(OnceLock<Vec<(Key, Id)>>);
 
@@ -112,7 +117,7 @@ impl<Key: Ord + Clone, Id: Ord> Index<Key, Id> {
         Self(OnceLock::new())
     }
 
-    /// `all` is read only if the index must be built.
+    /// The ids that have this key. `all` yields every entry, and is read only if the index must be built.
     fn find(&self, key: Key, all: impl Iterator<Item = (Key, Id)>) -> impl Iterator<Item = Id> + Clone
     where
         Id: Copy,

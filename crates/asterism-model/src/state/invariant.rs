@@ -70,7 +70,7 @@ impl NetworkState {
                     ));
                 }
             }
-            // A pool's inventory is accepted even if its hosts don't fit.
+            // Only static hosts must fit. A pool's inventory is accepted even if its hosts don't.
             let is_operators = |host: &&Host| host.xapi.is_none();
             if let Err(refusal) = self.check_fit(network, self.participants_of(network).filter(is_operators))
             {

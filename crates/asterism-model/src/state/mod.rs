@@ -1,6 +1,6 @@
-//! What the controllers agree on.
+//! The replicated state: what the controllers agree on.
 //!
-//! [`NetworkState`] is the whole of it. The folders here hold its parts, which refer to each other.
+//! [`NetworkState`] is the whole state. The folders here hold its parts, which refer to each other.
 
 pub(crate) mod cluster;
 pub(crate) mod indexed;
@@ -47,7 +47,8 @@ use crate::{
     },
 };
 
-/// Replicated time: milliseconds since the Unix epoch, as the leader's clock had them when it proposed.
+/// Replicated time: milliseconds since the Unix epoch, read from the leader's clock when it proposed a
+/// command.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Timestamp(pub u64);
@@ -58,7 +59,7 @@ impl fmt::Debug for Timestamp {
     }
 }
 
-/// Which cluster this is.
+/// The id and the name that `cluster init` gave to the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterIdentity {
     pub id: ClusterId,
@@ -91,11 +92,14 @@ pub struct NetworkState {
     pub(crate) pools: Shared<BTreeMap<PoolId, Pool>>,
     pub(crate) hosts: Shared<Indexed<HostId, Host>>,
     pub(crate) networks: Shared<Indexed<NetworkId, PrivateNetwork>>,
+    /// The hidden networks that have shared tunnels; see [`crate::trunk`].
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) trunks: Shared<Indexed<NetworkId, PrivateNetwork>>,
     pub(crate) topologies: Shared<BTreeMap<NetworkId, Topology>>,
     pub(crate) sessions: BTreeMap<SessionId, Session>,
     pub(crate) events: VecDeque<Arc<Event>>,
+    /// The highest pool id that was allocated or skipped. Each `last_` field is such a counter, so that no id
+    /// is used twice.
     pub(crate) last_pool: u32,
     pub(crate) last_host: u32,
     pub(crate) last_network: u32,
@@ -105,6 +109,7 @@ pub struct NetworkState {
     pub(crate) audit: VecDeque<Arc<AuditEntry>>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) last_audit: u64,
+    /// The id of the cluster key that encrypts the secrets.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) secrets_key: Option<String>,
     /// The last deleted networks, oldest first.
@@ -112,8 +117,10 @@ pub struct NetworkState {
     pub(crate) deleted: Shared<Vec<DeletedNetwork>>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) certificates: Shared<BTreeMap<String, crate::state::cluster::access::KnownCertificate>>,
+    /// The ids of the public keys whose certificates are revoked.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) revoked: Shared<BTreeSet<String>>,
+    /// The join tokens, by id.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) tokens: Shared<BTreeMap<String, StoredToken>>,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -127,7 +134,7 @@ pub struct NetworkState {
 }
 
 impl NetworkState {
-    /// `None` before `cluster init`.
+    /// The cluster's id and name; `None` before `cluster init`.
     pub fn cluster(&self) -> Option<&ClusterIdentity> {
         self.cluster.as_ref()
     }
@@ -142,17 +149,17 @@ impl NetworkState {
         self.tunnel_secret.as_ref()
     }
 
-    /// The latest time of any command; goes back only when it is corrected.
+    /// The latest time of any command. Only a correction of the clock sets it back.
     pub fn clock(&self) -> Timestamp {
         self.clock
     }
 
-    /// The epoch of the leader that may write to hosts; 0 before the first.
+    /// The epoch of the leader that may write to hosts; 0 before the first leader has claimed one.
     pub fn epoch(&self) -> u64 {
         self.epoch
     }
 
-    /// The node that claimed the epoch.
+    /// The controller that claimed the current epoch.
     pub fn epoch_holder(&self) -> Option<NodeId> {
         self.epoch_holder
     }
@@ -162,7 +169,7 @@ impl NetworkState {
         &self.membership
     }
 
-    /// Raised by each change of intent, inventory or topology; by nothing else.
+    /// A counter that each change of intent, inventory or topology raises. Nothing else raises it.
     pub fn revision(&self) -> u64 {
         self.revision
     }
@@ -185,12 +192,12 @@ impl NetworkState {
         &self.networks
     }
 
-    /// Whether there is such a network, or was one.
+    /// Whether this id was ever allocated or skipped, and so may belong to an existing or a deleted network.
     pub fn has_known(&self, network: NetworkId) -> bool {
         (1..=self.last_network).contains(&network.0)
     }
 
-    /// By the id of each [owner of tunnels](Self::tunnel_owners).
+    /// The topologies, by the id of each [owner of tunnels](Self::tunnel_owners).
     pub fn topologies(&self) -> &BTreeMap<NetworkId, Topology> {
         &self.topologies
     }
@@ -233,35 +240,39 @@ impl NetworkState {
         self.hosts.in_pool(pool)
     }
 
-    /// The hosts of a network's pools, ordered by id. It may leave some of them out.
+    /// All hosts of a network's pools, ordered by id. This includes the hosts that the network
+    /// [leaves out](PrivateNetwork::left_out), and leaving ones.
     pub fn hosts_in_pools_of(&self, network: &PrivateNetwork) -> Vec<&Host> {
         let mut hosts = Vec::from_iter(network.pools.keys().flat_map(|pool| self.hosts_of(*pool)));
         hosts.sort_by_key(|host| host.id);
         hosts
     }
 
+    /// The networks that span a pool, ordered by id.
     pub fn networks_in(&self, pool: PoolId) -> impl Iterator<Item = &PrivateNetwork> + Clone {
         self.networks.in_pool(pool)
     }
 
-    /// The networks and trunks of a host's pool. They may leave it out.
+    /// The networks and trunks of a host's pool, including those that leave the host out.
     pub fn networks_and_trunks_at(&self, host: HostId) -> impl Iterator<Item = &PrivateNetwork> + Clone {
         self.pool_of(host)
             .into_iter()
             .flat_map(|pool| self.networks_in(pool).chain(self.trunks.in_pool(pool)))
     }
 
-    /// Those of them that have tunnels.
+    /// The trunks and the networks with their own tunnels in a host's pool, including those that leave the
+    /// host out.
     pub fn tunnel_owners_at(&self, host: HostId) -> impl Iterator<Item = &PrivateNetwork> + Clone {
         self.networks_and_trunks_at(host).filter(|network| network.trunk.is_none())
     }
 
-    /// The hosts that a network spans, leaving ones left out.
+    /// The hosts that a network [spans](PrivateNetwork::spans), ordered by id. Leaving hosts are not among
+    /// them.
     pub fn participants_of<'a>(&'a self, network: &'a PrivateNetwork) -> impl Iterator<Item = &'a Host> {
         self.hosts_in_pools_of(network).into_iter().filter(|host| network.spans(host))
     }
 
-    /// How operators write a host; a forgotten one is written by its id.
+    /// A host's name for operators, as `pool/host`. A forgotten host is written by its id.
     pub fn host_label(&self, id: HostId) -> String {
         match self.hosts.get(&id) {
             Some(host) => self.host_ref(host).to_string(),
@@ -269,7 +280,7 @@ impl NetworkState {
         }
     }
 
-    /// How operators write a pool; a removed one is written by its id.
+    /// A pool's name for operators. A removed pool is written by its id.
     pub fn pool_label(&self, id: PoolId) -> String {
         self.pool_name(id).to_string()
     }

@@ -17,14 +17,14 @@ macro_rules! kinds {
         }
 
         impl Kind {
-            /// The check that usually reports it.
+            /// The check that usually reports this kind.
             pub fn check(self) -> Check {
                 match self {
                     $(Self::$kind => Check::$check,)*
                 }
             }
 
-            /// Empty if the remedy depends on the case.
+            /// The advice for operators, with these names filled in. Empty if the remedy depends on the case.
             pub fn usual_remedy(self, host: &str, network: &str) -> String {
                 let pattern = match self {
                     $(Self::$kind => concat!($($remedy)?),)*
@@ -166,22 +166,24 @@ kinds! {
 }
 
 impl Kind {
-    /// Whether something outside can reach a network. That is harm even if no VM runs at that place.
+    /// Whether something outside can reach a network. Such a problem is harmful even if no VM runs at that
+    /// place.
     pub fn breaks_isolation(self) -> bool {
         matches!(self, Self::Exposed | Self::StillOpen)
     }
 
-    /// Such a problem never concerns tunnels, or the frames that a host only forwards.
+    /// Whether the problem is one of a firewall. Such a problem never concerns tunnels, or the frames that a
+    /// host only forwards.
     pub fn is_about_firewall(self) -> bool {
         matches!(self, Self::FirewallOutdated | Self::FirewallTampered | Self::FirewallConnections)
     }
 
-    /// Whether test packets find it. A new leader needs time for that.
+    /// Whether test packets detect this kind. A new leader needs time to measure before it can report it.
     pub fn is_measured(self) -> bool {
         matches!(self, Self::SickHost | Self::SickPath | Self::Saturated | Self::LossyLink)
     }
 
-    /// Whether its object does not answer, so that its other problems can't be seen.
+    /// Whether the problem's object does not answer, so that the object's other problems can't be seen.
     pub fn hides_object(self) -> bool {
         matches!(
             self,

@@ -1,6 +1,6 @@
 //! The terms in which all programs describe a problem: its kind, its object, and its harm (ADR 58).
 //!
-//! A check says what is harmed. [`Harm::severity`] is the only rule for how loud that is.
+//! A health check only states the harm. [`Harm::severity`] is the one rule that derives a severity from it.
 
 mod check;
 mod kind;
@@ -15,7 +15,7 @@ pub use self::{check::Check, kind::Kind, object::Object};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Harm {
     None,
-    /// A promise would not survive the next failure.
+    /// Nothing is lost yet, but the next failure would break a guarantee.
     Risk,
     /// VMs lose traffic or isolation, or nobody knows whether they do.
     Loss,

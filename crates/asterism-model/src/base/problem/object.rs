@@ -27,7 +27,9 @@ pub enum Object {
 }
 
 impl Object {
-    /// The object that stands for the place of a problem. A kind about hosts prefers the host.
+    /// Chooses one object for a problem that may name a network, a host and pools. A kind of the check
+    /// `hosts` prefers the host, and other kinds prefer the network. The pools count only if neither is
+    /// given.
     pub fn of_place(kind: Kind, network: Option<String>, host: Option<String>, pools: Vec<String>) -> Self {
         let (network, host) = (network.map(Self::Network), host.map(Self::Host));
         let named = if kind.check() == Check::Hosts { host.or(network) } else { network.or(host) };
@@ -38,7 +40,8 @@ impl Object {
         })
     }
 
-    /// Its part of an alarm's id. Ids are stored, and users' scripts select by them.
+    /// The object's part of an alarm's id, such as `host/p1/a`. Ids are stored, and users' scripts select by
+    /// them.
     pub fn key(&self) -> String {
         match self {
             Self::Certificate(name) => format!("certificate/{}", name.replace(' ', "/")),
@@ -53,7 +56,7 @@ impl Object {
         }
     }
 
-    /// The id of its alarm of this kind.
+    /// The id of the alarm of this kind about the object, such as `unreachable:host/p1/a`.
     pub fn alarm_id(&self, kind: Kind) -> String {
         format!("{kind}:{}", self.key())
     }

@@ -11,11 +11,15 @@ use crate::state::{
     requests::{command::Effect, refusal::Refusal},
 };
 
-/// Revocations are kept for ever, since a key can have several certificates.
+/// The most revoked keys; further revocations are refused. Revocations are kept for ever, since a key can
+/// have several certificates, so only this limit bounds their share of the state.
 const MAX_REVOKED: usize = 10_000;
-/// Beyond this, the certificate that expires first is forgotten.
+/// The most certificates that the state lists. Beyond this, the certificate that expires first is forgotten.
+/// A higher limit would allow larger snapshots.
 const MAX_KNOWN: usize = 2000;
-/// How long the user of a token may ask again, after a lost answer.
+/// How long the user of a token may ask again after a lost answer, in milliseconds. After a shorter time, a
+/// slow retry would need a new token. A longer time would keep the holder's encrypted files in the state for
+/// longer.
 const RETRY_MS: u64 = 120_000;
 
 impl NetworkState {
@@ -42,7 +46,8 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
-    /// It replaces an earlier token for the same holder. A repeated command leaves a used token used.
+    /// Stores a token, which replaces an earlier token for the same holder. A repeated command leaves a used
+    /// token used.
     pub(super) fn issue_token(&mut self, id: &str, token: &StoredToken) -> Applied {
         if !self.tokens.contains_key(id) {
             let stays = |other: &StoredToken| (other.node, other.name()) != (token.node, token.name());
@@ -61,7 +66,8 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
-    /// The first attempt wins. The proposer reads from the state which one that was.
+    /// Marks a token as used. The first attempt wins, and the proposer reads from the state which one that
+    /// was.
     pub(super) fn use_token(&mut self, id: &str, attempt: &str, now: Timestamp) -> Effect {
         if let Some(token) = self.tokens.get_mut(id).filter(|token| token.used_by.is_none()) {
             token.used_by = Some(attempt.into());
@@ -72,7 +78,8 @@ impl NetworkState {
         Effect::Done
     }
 
-    /// `now` is the leader's time. The state's own clock may have run ahead.
+    /// Removes the tokens that have expired at `now`, the leader's time. The state's own clock may have run
+    /// ahead.
     pub(super) fn expire_tokens(&mut self, now: Timestamp) {
         if self.tokens.values().any(|token| token.expires <= now) {
             self.tokens.retain(|_, token| now < token.expires);

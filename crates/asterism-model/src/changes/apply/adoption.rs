@@ -29,7 +29,7 @@ use crate::{
     },
 };
 
-/// The longest bridge name: that of a Linux device, without the final NUL.
+/// The longest name of a bridge: that of a Linux device, without the final NUL.
 const MAX_BRIDGE: usize = 15;
 
 impl NetworkState {
@@ -63,7 +63,7 @@ impl NetworkState {
             encapsulation: spec.encapsulation,
             mtu: Some(spec.mtu),
             vni: Some(spec.vni),
-            // What the plugin has: one uplink each.
+            // The plugin gives each host one uplink.
             resilience: Resilience::Single,
             detection: Detection::default(),
             pools: spec.pools.iter().map(|(pool, found)| (pool.clone(), attachment(found))).collect(),
@@ -103,7 +103,8 @@ impl NetworkState {
         Ok(())
     }
 
-    /// Whether the pool can have such a network, and it is not adopted yet.
+    /// Checks that the pool has a XAPI, that the bridge's name is valid, and that no network has adopted this
+    /// network object or bridge yet.
     pub(super) fn check_adopted(&self, pool: &Name, found: &AdoptedNetwork) -> Result<(), Refusal> {
         let id = self.find_pool(pool)?;
         if self.pools.get(&id).and_then(Pool::xapi).is_none() {
@@ -128,6 +129,7 @@ impl NetworkState {
         }
     }
 
+    /// The stars of a network to adopt, around the plugin's centers.
     fn stars_of(&self, spec: &AdoptionSpec) -> Result<BTreeMap<PoolId, Star>, Refusal> {
         let mut stars = BTreeMap::new();
         for (pool, found) in &spec.pools {
@@ -176,6 +178,7 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
+    /// Deletes a released network from the state, once the leader has seen that Asterism's keys are gone.
     pub(super) fn forget_network(&mut self, id: NetworkId, epoch: u64) -> Applied {
         self.require_epoch(epoch)?;
         let Some(network) = self.networks.get(&id).filter(|network| network.is_releasing()) else {

@@ -16,9 +16,13 @@ use crate::state::{
     requests::{command::Effect, refusal::Refusal},
 };
 
+/// The most webhooks. The leader posts each event to each webhook, and records each delivery in the log.
 const MAX_WEBHOOKS: usize = 8;
+/// The most silences. Each keeps a copy of its alarm in the state, so a higher limit would allow larger
+/// snapshots.
 const MAX_SILENCES: usize = 200;
-/// In a full list, one alarm may keep a twentieth of the events, and one kind of alarm a half.
+/// The shares of a full list of events, as the field that groups the events and a divisor. One alarm may keep
+/// a twentieth of the events, and one kind of alarm a half. The first entry that is exceeded decides.
 const SHARES: [(&str, usize); 2] = [("id", 20), ("alarm", 2)];
 
 impl NetworkState {
@@ -55,8 +59,8 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
-    /// An alarm that has just ended gets no silence. The leader removes ended silences, and then tells their
-    /// alarms again.
+    /// Starts, renews or ends a silence. An alarm that has just ended gets no silence. An ended silence is
+    /// only marked here: the leader removes it, and then reports its alarm again.
     pub(super) fn silence_alarm(&mut self, change: &SilenceChange) -> Applied {
         let SilenceChange { alarm, until, reason } = change.clone();
         let Alarms { open, silences, .. } = &mut *self.alarms;
@@ -73,7 +77,8 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
-    /// A new webhook gets only later events. One with a new URL keeps its queue.
+    /// Adds, changes or removes a webhook. A new webhook gets only later events. A webhook with a new URL
+    /// keeps its queue.
     pub(super) fn change_webhook(&mut self, WebhookChange { name, receiver }: &WebhookChange) -> Applied {
         let known = self.webhooks.get(name);
         if known.map(|it| &it.receiver) == receiver.as_ref() {
@@ -83,7 +88,7 @@ impl NetworkState {
             return Err(Refusal::TooMany { what: "webhooks".into(), limit: MAX_WEBHOOKS });
         }
         let (mut delivered, missed) = known.map_or((self.last_event, 0), |it| (it.delivered, it.missed));
-        // A lower least severity must not bring the warnings that it has passed over.
+        // A webhook that starts to accept warnings must not get the old warnings that it has skipped.
         if let Some(known) = known.filter(|it| it.receiver.is_critical_only) {
             let first = self.alarms.pending_for(known).next();
             delivered = first.map_or(self.last_event, |event| event.sequence.saturating_sub(1));
@@ -113,7 +118,8 @@ impl NetworkState {
     }
 }
 
-/// The oldest event of those that exceed their share, so that flapping alarms displace only themselves.
+/// The index of the event to drop from a full list: the oldest of those that exceed their share, or else the
+/// oldest of all. Flapping alarms thus displace only their own events.
 fn next_to_discard(events: &VecDeque<Arc<Recorded>>) -> usize {
     let beyond_share = SHARES.into_iter().find_map(|(field, share)| {
         let mut values = events.iter().map(|it| it.observation.fields.get(field));

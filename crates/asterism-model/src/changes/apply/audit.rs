@@ -13,7 +13,8 @@ use crate::{
 };
 
 impl NetworkState {
-    /// The resource of each step that gets an entry.
+    /// Captures the resources that an operator's command will change, one for each step that gets an audit
+    /// entry. The entries later show how they differ.
     pub(super) fn before_audit(&self, command: &Command) -> Vec<Option<Before>> {
         if command.caller.is_none() {
             Vec::new()
@@ -24,8 +25,8 @@ impl NetworkState {
         }
     }
 
-    /// Records an operator's command. Opening a session is no change, and before the cluster has a name there
-    /// is nothing to change.
+    /// Adds the audit entries of an operator's command. Opening a session gets none, and neither does a
+    /// command before the cluster is initialised.
     pub(super) fn audit_change(&mut self, command: &Command, reply: &Reply, before: Vec<Option<Before>>) {
         let Some(caller) = &command.caller else { return };
         if self.cluster.is_none() || matches!(command.operation, Operation::OpenSession) {

@@ -21,6 +21,7 @@ use crate::{
     },
 };
 
+/// The hosts and networks that were taken out of the state until their step updates them.
 #[derive(Default)]
 struct Detached {
     hosts: BTreeMap<HostRef, Host>,
@@ -58,6 +59,7 @@ impl NetworkState {
         Ok(next)
     }
 
+    /// Takes the hosts and networks that the steps will update out of the state.
     fn detach_updated(&mut self, steps: &[Step]) -> Detached {
         let mut detached = Detached::default();
         for Step { operation, .. } in steps {
@@ -74,6 +76,7 @@ impl NetworkState {
         detached
     }
 
+    /// Applies one operation of a batch. If it updates a detached host or network, that record returns first.
     fn apply_step(&mut self, operation: &Operation, detached: &mut Detached, before: &Self) -> Applied {
         if let Operation::UpdateHost { host, .. } = operation {
             self.hosts.extend(detached.hosts.remove(host).map(|host| (host.id, host)));
@@ -89,7 +92,7 @@ impl NetworkState {
         }
     }
 
-    /// A preferred host may have been removed while the network was detached.
+    /// Refuses a network that prefers a host which was removed while the network was detached.
     fn check_preferred_hosts(&self, network: &Name, before: &Self) -> Applied {
         let mut preferred = self.find_network(network)?.pools.values().filter_map(|pool| pool.preferred_host);
         let removed = preferred.find(|host| !self.hosts.get(host).is_some_and(Host::is_participant));

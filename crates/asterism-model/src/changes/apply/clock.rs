@@ -4,8 +4,8 @@ use super::Applied;
 use crate::state::{NetworkState, Timestamp, records::event::EventKind, requests::command::Effect};
 
 impl NetworkState {
-    /// The only operation that sets time back. Sessions with a future time get the current time. Events and
-    /// the audit trail keep their timestamps.
+    /// Sets the clock back, which no other operation does. Sessions with a future time get the current time.
+    /// Events and the audit trail keep their timestamps.
     pub(super) fn correct_clock(&mut self, epoch: u64, to: Timestamp) -> Applied {
         self.require_epoch(epoch)?;
         let ahead_ms = self.clock.0.saturating_sub(to.0);

@@ -29,7 +29,8 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
-    /// The revision stays, since no plan and no row depends on members.
+    /// Records which VM has each MAC address. The revision stays, since no plan and no row depends on
+    /// members.
     pub(super) fn record_members(&mut self, report: &MemberReport) -> Applied {
         self.require_epoch(report.epoch)?;
         let mut moves = Vec::new();

@@ -20,6 +20,8 @@ use crate::{
 };
 
 impl NetworkState {
+    /// Checks the gateway of a new or changed network. `before` is the network's earlier record, if it has
+    /// one.
     pub(super) fn check_gateway(
         &self,
         before: Option<&PrivateNetwork>,
@@ -52,7 +54,9 @@ impl NetworkState {
         }
     }
 
-    /// Does nothing if an operator has changed the gateway in the meantime.
+    /// Confirms the VLAN that the leader has seen for a gateway. If another network uses that VLAN, the
+    /// gateway gets an empty confirmation. Does nothing if an operator has changed the gateway in the
+    /// meantime.
     pub(super) fn bind_gateway(&mut self, id: NetworkId, epoch: u64, seen: &Gateway) -> Applied {
         self.require_epoch(epoch)?;
         let Some(mut network) = self.networks.get(&id).cloned() else { return Ok(Effect::Done) };
@@ -66,20 +70,23 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
-    /// Whether this is a new confirmation, and no second gateway.
+    /// Whether `next` only confirms the network's gateway anew, and is not a second gateway.
     fn may_replace(&self, first: &Gateway, next: &Gateway) -> bool {
         self.level >= FeatureLevel::BOUND_GATEWAYS
             && first.pool == next.pool
             && (first.bridge == next.bridge || self.change_of(first).is_some())
     }
 
-    /// Another network on the gateway's VLAN. One VLAN may reach several pools and bridges.
+    /// Finds another network with a gateway to the same VLAN. Equal tags count as the same VLAN, since one
+    /// VLAN may reach several pools and bridges.
     fn other_user(&self, own: NetworkId, gateway: &Gateway) -> Option<&PrivateNetwork> {
         let tag = gateway.tag().filter(|tag| *tag != 0);
         let is_same = |other: &Gateway| other.has_same_place(gateway) || tag.is_some() && other.tag() == tag;
         self.networks.values().find(|it| it.id != own && it.gateway.as_ref().is_some_and(is_same))
     }
 
+    /// Checks that a gateway's bridge and tag are valid, and that neither another network nor a transport
+    /// uses the VLAN.
     fn check_vlan(&self, network: NetworkId, gateway: &Gateway) -> Result<(), String> {
         let bridge: TransportName = gateway.bridge.parse().map_err(|error| format!("bridge: {error}"))?;
         let tag = gateway.vlan.or(gateway.tag().filter(|tag| *tag != 0));
@@ -100,6 +107,7 @@ impl NetworkState {
     }
 }
 
+/// Refuses `pool` as the pool-center if the network has a gateway in another pool.
 pub(super) fn check_pool_center(network: &PrivateNetwork, pool: &Name) -> Result<(), Refusal> {
     let Some(gateway) = network.gateway.as_ref().filter(|gateway| gateway.pool != *pool) else {
         return Ok(());

@@ -27,7 +27,7 @@ use crate::{
     },
 };
 
-/// Eight times the largest installation that is measured.
+/// The most hosts: four times the largest installation that is measured (`docs/tasks/SIZING.md`).
 pub(super) const MAX_HOSTS: usize = 4096;
 /// Smallest and largest MTU of a transport in bytes: the minimum of IPv6 (RFC 8200 §5), and the largest
 /// length of an IPv4 packet.
@@ -83,8 +83,9 @@ impl NetworkState {
         Ok(Effect::Host(id))
     }
 
-    /// Whether a new or changed host can carry all networks of its pool. The other members already match each
-    /// other, so it is compared with one of them, and with those that have the same address.
+    /// Checks that a new or changed host can carry all networks of its pool. The other hosts of a network
+    /// already match each other, so the host is compared only with one of them, and with those that have the
+    /// same address.
     pub(super) fn check_fit_of_newcomer(&self, host: &Host) -> Result<(), Refusal> {
         let addresses: BTreeSet<IpAddr> = host.transports.values().map(Transport::reached_at).collect();
         let has_same =
@@ -164,7 +165,7 @@ impl NetworkState {
 
     pub(super) fn undrain_host(&mut self, host: &HostRef) -> Applied {
         self.set_standing(host, Standing::Enabled)?;
-        // The operator says that the host is in order.
+        // By undraining, the operator says that the host is in order, so its BFD limit ends too.
         self.limit_bfd(self.find_host(host)?, self.epoch, 0)
     }
 
@@ -175,7 +176,7 @@ impl NetworkState {
     fn set_standing(&mut self, label: &HostRef, standing: Standing) -> Applied {
         let id = self.find_host(label)?;
         let revision = self.revision.saturating_add(1);
-        // Found a line above.
+        // `find_host` has just found it.
         let Some(host) = self.hosts.get_mut(&id) else { return Ok(Effect::Done) };
         if host.standing == standing {
             return Ok(Effect::Done);
@@ -199,6 +200,7 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
+    /// Marks a host as leaving, or deletes it at once if `force`.
     pub(super) fn remove_host(&mut self, label: &HostRef, force: bool) -> Applied {
         let id = self.find_host(label)?;
         if self.hosts.get(&id).and_then(|host| host.xapi.as_ref()).is_some_and(|xapi| xapi.is_listed) {
@@ -215,11 +217,12 @@ impl NetworkState {
         if force { self.forget(id) } else { self.set_standing(label, Standing::Leaving) }
     }
 
+    /// Deletes a leaving or unlisted host at the leader's request.
     pub(super) fn forget_host(&mut self, id: HostId, epoch: u64) -> Applied {
         self.require_epoch(epoch)?;
         match self.hosts.get(&id) {
             Some(host) if host.may_be_forgotten() => self.forget(id),
-            // Forgotten before, or back in its pool: the leader's picture is old.
+            // The leader's picture is old: the host is already forgotten, or is back in its pool.
             Some(_) | None => Ok(Effect::Done),
         }
     }
@@ -277,6 +280,7 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
+    /// Deletes a host from the state, with all preferences for it. A leaving pool goes with its last host.
     pub(super) fn forget(&mut self, id: HostId) -> Applied {
         if let Some(host) = self.hosts.get(&id) {
             let (label, pool) = (self.host_ref(host), host.pool);

@@ -18,7 +18,7 @@ use crate::{
 impl NetworkState {
     pub(super) fn change_host(&mut self, label: &HostRef, change: &HostChange) -> Applied {
         let id = self.find_host(label)?;
-        // Found a line above.
+        // `find_host` has just found it.
         let Some(before) = self.hosts.get(&id) else { return Ok(Effect::Done) };
         if before.xapi.is_some() {
             return Err(Refusal::HostOfXapi { host: label.clone() });

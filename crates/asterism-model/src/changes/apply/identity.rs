@@ -57,7 +57,8 @@ impl NetworkState {
         Ok(())
     }
 
-    /// Renumbers what a step has just created. Nothing refers to it yet.
+    /// Gives the hosts or the network that a step has just created their exported ids. Nothing refers to the
+    /// new ids yet.
     pub(super) fn restore_ids(&mut self, identity: &Identity, created: Effect) -> Result<(), Refusal> {
         match created {
             Effect::Pool(pool) => {
@@ -86,6 +87,7 @@ impl NetworkState {
         }
     }
 
+    /// Gives a network that was just created its recorded id, adoption, trunk and VNI.
     pub(super) fn restore_network_ids(
         &mut self,
         recorded: &NetworkIdentity,

@@ -36,7 +36,7 @@ use crate::{
 impl NetworkState {
     pub(super) fn record_inventory(&mut self, id: PoolId, epoch: u64, inventory: &PoolInventory) -> Applied {
         self.require_epoch(epoch)?;
-        // Removed meanwhile.
+        // The pool may have been removed since the leader read it.
         let Some(pool) = self.pools.get_mut(&id) else { return Ok(Effect::Done) };
         let Management::Xapi(xapi) = &mut pool.management else {
             return Err(Refusal::PoolIsStatic { pool: pool.name.clone() });
@@ -67,6 +67,7 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
+    /// Marks a host that its pool no longer lists.
     fn unlist(&mut self, id: HostId) {
         let Some(mut host) = self.hosts.get(&id).cloned() else { return };
         let Some(xapi) = host.xapi.as_mut().filter(|xapi| xapi.is_listed) else { return };
@@ -75,6 +76,7 @@ impl NetworkState {
         self.replace(host);
     }
 
+    /// Adds a host that its pool lists for the first time, or records why it is left out.
     fn take_in(&mut self, pool: PoolId, uuid: XapiUuid, seen: &HostInventory) {
         let name = self.free_name(pool, &seen.name, None);
         let ovsdb = endpoint(seen.address);
@@ -120,6 +122,8 @@ impl NetworkState {
         self.hosts.insert(id, host);
     }
 
+    /// Updates a known host from its pool's inventory, with an event for each change of its status or
+    /// addresses.
     fn update_host(&mut self, id: HostId, seen: &HostInventory) {
         let Some(before) = self.hosts.get(&id).cloned() else { return };
         let Some(xapi) = &before.xapi else { return };
@@ -157,6 +161,7 @@ impl NetworkState {
         }
     }
 
+    /// Stores a changed host with the current revision.
     fn replace(&mut self, host: Host) {
         let host = Host { revision: self.revision, ..host };
         self.hosts.insert(host.id, host);
@@ -167,7 +172,8 @@ impl NetworkState {
         self.record(EventKind::HostReported { pool, host: host.name.clone(), report });
     }
 
-    /// The wanted name, or that with the first free number where another host of the pool has it.
+    /// The wanted name. If another host of the pool has it, the name gets the first free number, as in
+    /// `host-2`.
     fn free_name(&self, pool: PoolId, wanted: &Name, own: Option<HostId>) -> Name {
         let others = self.hosts_of(pool).filter(|host| Some(host.id) != own);
         let taken: BTreeSet<&str> = others.map(|host| host.name.as_str()).collect();
@@ -177,6 +183,7 @@ impl NetworkState {
         candidates.find(|name| !taken.contains(name.as_str())).unwrap_or_else(|| wanted.clone())
     }
 
+    /// Why a host can't have this OVSDB endpoint; `None` if it can.
     fn endpoint_conflict(&self, endpoint: &OvsdbEndpoint, own: Option<HostId>) -> Option<String> {
         if !endpoint.is_reachable() {
             return Some(format!("nobody can answer at {endpoint}"));
@@ -186,9 +193,11 @@ impl NetworkState {
         Some(format!("{endpoint} is the endpoint of host {}", self.host_ref(other)))
     }
 
-    /// The transports that can carry tunnels. New problems of the others are reported. A transport that
-    /// carries a network of the pool is kept even without an address: a PIF shows none while it waits for a
-    /// lease or is reconfigured, and tunnels that would be dead without it can stay as they are.
+    /// The transports of a listed host that can carry tunnels. New problems of the other transports are
+    /// reported.
+    ///
+    /// A transport that carries a network of the pool is kept even without an address. A PIF shows none while
+    /// it waits for a lease or is reconfigured, and its tunnels can stay as they are in the meantime.
     fn usable(&mut self, host: &Host, seen: &HostInventory) -> BTreeMap<TransportName, Transport> {
         let is_in_use = |name: &TransportName| {
             let mut attachments = self.networks.values().filter_map(|network| network.pools.get(&host.pool));
@@ -209,6 +218,7 @@ impl NetworkState {
         usable
     }
 
+    /// Why a host can't use this transport; `None` if it can.
     fn transport_conflict(&self, own: HostId, name: &TransportName, transport: Transport) -> Option<String> {
         let Transport { address, mtu, .. } = transport;
         let (min, max) = TRANSPORT_MTU;
@@ -232,8 +242,8 @@ fn endpoint(address: IpAddr) -> OvsdbEndpoint {
     OvsdbEndpoint::Ssl(SocketAddr::new(address, OVSDB_PORT))
 }
 
-/// If a pool is verified by individual certificates, it also reports those of its other hosts. Once it
-/// reports all, others are no longer trusted.
+/// Updates the trusted fingerprints, if the pool is verified by individual certificates. The pool reports the
+/// certificates of its hosts, and these are added. Once it reports all of them, no others are trusted.
 fn learn(trust: &mut XapiTrust, inventory: &PoolInventory) {
     let XapiTrust::Fingerprints(known) = trust else { return };
     let reported: BTreeSet<CertificateFingerprint> =

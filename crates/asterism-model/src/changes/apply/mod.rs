@@ -3,6 +3,15 @@
 //! `apply` is total and deterministic. It reads no clock, randomness, environment or hash order. It never
 //! panics, since that would stop every replica at the same entry permanently. A refused command changes only
 //! the time, its session and the audit trail. The planner chooses centers; `apply` only checks the choice.
+//!
+//! A command passes through these layers, from the outside in:
+//!
+//! 1. `apply` advances the clock, and answers a retry from its session.
+//! 2. `execute_for` adds the audit entries of an operator's command.
+//! 3. `carry_out` updates the trunks and the [unseen changes](crate::unseen) after the operation.
+//! 4. `dispatch` adds the old and new values to the operation's event. Each step of a batch starts here.
+//! 5. `call_handler` checks the feature level, and calls the operation's function in one of this folder's
+//!    files.
 
 mod access;
 mod adoption;
@@ -58,6 +67,7 @@ use crate::{
 
 pub use pool::MAX_POOLS;
 
+/// The result of one operation.
 type Applied = Result<Effect, Refusal>;
 
 impl NetworkState {
@@ -92,17 +102,19 @@ impl NetworkState {
     /// The state that an operation would lead to.
     ///
     /// # Errors
-    /// The state refuses it.
+    /// The state refuses the operation.
     pub fn after(&self, operation: &Operation) -> Result<Self, Refusal> {
         let mut next = self.clone();
         next.carry_out(operation).map(|_| next)
     }
 
+    /// Checks a request against its session. Returns the earlier reply if the request is a retry.
     fn admit(&self, request: RequestId) -> Result<Option<Reply>, Refusal> {
         let unknown = Refusal::UnknownSession { session: request.session };
         Ok(self.sessions.get(&request.session).ok_or(unknown)?.admit(request)?.cloned())
     }
 
+    /// Executes a command, and adds its audit entries.
     fn execute_for(&mut self, command: &Command) -> Reply {
         let before = self.before_audit(command);
         let reply = self.execute(&command.operation);
@@ -117,6 +129,8 @@ impl NetworkState {
         }
     }
 
+    /// Makes the change, and then updates what follows from it: the trunks, and the changes that hosts have
+    /// yet to show.
     fn carry_out(&mut self, operation: &Operation) -> Applied {
         let last_known = self.last_network;
         let before = unseen::Before::of(self, operation);
@@ -128,7 +142,7 @@ impl NetworkState {
         Ok(effect)
     }
 
-    /// Makes the change, and adds its difference to its event.
+    /// Makes the change, and adds the old and new values to its event.
     fn dispatch(&mut self, operation: &Operation) -> Applied {
         let (before, last) = (Before::of(self, operation), self.last_event);
         let effect = self.call_handler(operation)?;
@@ -149,7 +163,7 @@ impl NetworkState {
         match operation {
             Operation::InitCluster { cluster, name } => self.init_cluster(*cluster, name),
             Operation::OpenSession => self.open_session(),
-            // `audit_change` keeps it.
+            // Only the audit trail changes, in `audit_change`.
             Operation::RecordDenied { .. } => Ok(Effect::Done),
             Operation::ClaimEpoch { node } => self.claim_epoch(*node),
             Operation::AddPool { name } => self.add_pool(name),
@@ -275,7 +289,7 @@ impl NetworkState {
         Ok(Effect::Epoch(epoch))
     }
 
-    /// Only adds an event.
+    /// Records an event about a replica whose state differs. Nothing else changes.
     fn report_divergence(&mut self, node: NodeId, epoch: u64, index: u64) -> Applied {
         self.require_epoch(epoch)?;
         self.record(EventKind::ReplicaDiverged { node, index });
@@ -319,7 +333,8 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
-    /// The intent does not change: the plain texts stay the same.
+    /// Replaces secrets with their newly encrypted forms. The revision stays, since the plain texts are the
+    /// same.
     fn reseal_secrets(&mut self, key_id: &str, resealed: &[ReencryptedSecret]) -> Applied {
         for secret in self.secrets_mut() {
             if let Some(ReencryptedSecret { after, .. }) = resealed.iter().find(|one| one.before == *secret) {
@@ -338,7 +353,7 @@ impl NetworkState {
         if epoch == self.epoch { Ok(()) } else { Err(Refusal::StaleEpoch { epoch, current: self.epoch }) }
     }
 
-    /// Counts a change of intent, inventory or topology, and returns the new revision.
+    /// Raises the revision for a change of intent, inventory or topology, and returns the new revision.
     fn bump(&mut self) -> u64 {
         self.revision = self.revision.saturating_add(1);
         self.revision
@@ -348,6 +363,7 @@ impl NetworkState {
         self.record_shared(kind, None);
     }
 
+    /// Records an event. `shared` is set if the event concerns a trunk.
     fn record_shared(&mut self, kind: EventKind, shared: Option<SharedEvent>) {
         self.last_event = self.last_event.saturating_add(1);
         let (sequence, at, difference) = (self.last_event, self.clock, String::new());
@@ -358,6 +374,8 @@ impl NetworkState {
     }
 }
 
+/// Whether an event of this kind needs a difference, because it does not contain the old and new values
+/// itself.
 fn lacks_values(kind: &EventKind) -> bool {
     matches!(
         kind,

@@ -73,7 +73,7 @@ impl NetworkState {
         self.set_topology(id, |topology| topology.next_pool = next)
     }
 
-    /// Changes the moves of the topology that a network uses.
+    /// Changes the planned moves in the topology that a network uses, and records the events.
     fn set_topology(&mut self, id: NetworkId, change: impl FnOnce(&mut Topology)) -> Applied {
         let id = self.owner_id(id);
         let Some(before) = self.topologies.get(&id).cloned() else { return Ok(Effect::Done) };

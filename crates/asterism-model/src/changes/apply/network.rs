@@ -33,11 +33,11 @@ use crate::{
     },
 };
 
-/// Four times the largest installation that is measured.
+/// The most networks: four times the largest installation that is measured (`docs/tasks/SIZING.md`).
 const MAX_NETWORKS: usize = 4096;
-/// Every IPv4 host must take packets of this size (RFC 791 §3.1).
+/// The smallest MTU of a network. Every IPv4 host must accept packets of this size (RFC 791 §3.1).
 pub(crate) const MIN_MTU: u16 = 576;
-/// In characters.
+/// The longest description, in characters. Descriptions are replicated, and written to XCP-ng pools.
 pub(crate) const MAX_DESCRIPTION: usize = 255;
 
 impl NetworkState {
@@ -107,8 +107,8 @@ impl NetworkState {
         Ok(id)
     }
 
-    /// XCP-ng's plugin for traffic rules accepts only bridge names that end in a digit. The name follows from
-    /// the id, so other ids are skipped, and existing bridges keep their names.
+    /// The next id whose bridge name ends in a digit. XCP-ng's plugin for traffic rules accepts no other
+    /// names. Skipping ids, instead of naming bridges differently, lets existing bridges keep their names.
     fn next_network_id(&self) -> Option<NetworkId> {
         let is_numbered = |id: &NetworkId| bridge_name(*id).ends_with(|last: char| last.is_ascii_digit());
         let mut free = (self.last_network.saturating_add(1)..trunk::FIRST_ID).map(NetworkId);
@@ -185,7 +185,7 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
-    /// Does nothing if an operator has changed the setting, the network or the pool in the meantime.
+    /// Adds a pool for `auto_extend`, unless the setting, the network or the pool has changed meanwhile.
     pub(super) fn extend_network(
         &mut self,
         network: NetworkId,
@@ -245,8 +245,8 @@ impl NetworkState {
         }
     }
 
-    /// Whether these hosts can carry the network together: each has the transport, with its own address, the
-    /// same IP version, and a sufficient MTU.
+    /// Checks that these hosts can carry the network together: each has the transport, with its own address,
+    /// the same IP version, and a sufficient MTU.
     pub(crate) fn check_fit<'a>(
         &self,
         network: &PrivateNetwork,
@@ -347,7 +347,7 @@ impl NetworkState {
         self.hosts_in(network).try_for_each(|host| self.check_ipsec(network, host))
     }
 
-    /// Whether IPsec can encrypt the network's kind of tunnel on a host.
+    /// Checks that IPsec can encrypt the network's kind of tunnel on a host.
     pub(super) fn check_ipsec(&self, network: &PrivateNetwork, host: &Host) -> Result<(), Refusal> {
         self.check_option(NetworkOption::Encryption, network, Part::Host(host))
     }
@@ -372,7 +372,7 @@ impl NetworkState {
         Err(Refusal::TransportUnknown { pool: name, transport: attachment.transport.clone(), known })
     }
 
-    /// Whether a host that its pool lists has the network's transport.
+    /// Checks that a host has the network's transport, and can encrypt if the network needs it.
     pub(super) fn check_spanned(&self, network: &Name, host: HostId) -> Result<(), Refusal> {
         let network = self.find_network(network)?;
         let host = self.hosts.get(&host).filter(|host| !network.spans(host));
@@ -416,12 +416,12 @@ impl NetworkState {
         }
     }
 
-    /// The VNI that a network has or is promised.
+    /// The VNI that a network has, or else the one that the operator requested.
     pub(crate) fn vni_of(&self, network: &PrivateNetwork) -> Option<Vni> {
         self.topology(network.id).map(|topology| topology.vni).or(network.requested_vni)
     }
 
-    /// Its VNI, and all other keys of its tunnels.
+    /// All tunnel keys that a network holds, or else the VNI that the operator requested.
     pub(crate) fn vnis_of(&self, network: &PrivateNetwork) -> impl Iterator<Item = Vni> {
         let topology = self.topology(network.id);
         let promised = network.requested_vni.filter(|_| topology.is_none());
@@ -457,7 +457,7 @@ impl NetworkState {
         Refusal::PoolNotInNetwork { network: network.name.clone(), pool: pool.clone(), known }
     }
 
-    /// Whether the network's pool-center can be moved to another pool.
+    /// Refuses a network that is one star, since its pool-center can't be moved to another pool.
     pub(super) fn check_stars(&self, network: &PrivateNetwork) -> Result<(), Refusal> {
         match network.shape {
             Shape::Stars | Shape::Mesh => Ok(()),
@@ -465,7 +465,7 @@ impl NetworkState {
         }
     }
 
-    /// The network, unless it is being released.
+    /// Finds a network, and refuses one that is being released.
     pub(super) fn find_held_network(&self, name: &Name) -> Result<&PrivateNetwork, Refusal> {
         let network = self.find_network(name)?;
         match network.is_releasing() {

@@ -24,7 +24,7 @@ use crate::{
     },
 };
 
-/// Sixteen times the largest installation that is measured.
+/// The most pools: four times the largest installation that is measured (`docs/tasks/SIZING.md`).
 pub const MAX_POOLS: usize = 256;
 
 impl NetworkState {
@@ -95,11 +95,11 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
-    /// A fact that changes no intent, and no host.
+    /// Records whether a pool trusts the cluster. The revision stays, since no intent and no host changes.
     pub(super) fn record_pool_report(&mut self, id: PoolId, epoch: u64, report: PoolReport) -> Applied {
         self.require_epoch(epoch)?;
         let now = self.clock;
-        // Removed meanwhile.
+        // The pool may have been removed since the leader read it.
         let Some(pool) = self.pools.get_mut(&id) else { return Ok(Effect::Done) };
         let Management::Xapi(xapi) = &mut pool.management else {
             return Err(Refusal::PoolIsStatic { pool: pool.name.clone() });
@@ -156,7 +156,7 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
-    /// Marks the pool's hosts as leaving. Later inventories add no hosts.
+    /// Marks a pool and its hosts as leaving. Later inventories add no hosts.
     fn let_pool_leave(&mut self, id: PoolId) {
         let revision = self.bump();
         match self.pools.get_mut(&id) {
@@ -170,7 +170,7 @@ impl NetworkState {
         }
     }
 
-    /// A pool that is leaving goes with its last host.
+    /// Deletes a leaving pool if its last host is gone.
     pub(super) fn drop_pool_if_left(&mut self, id: PoolId) {
         if self.pools.get(&id).is_some_and(Pool::is_leaving) && self.hosts_of(id).next().is_none() {
             self.drop_pool(id);

@@ -15,7 +15,8 @@ use crate::{
     },
 };
 
-/// Each host of a mesh has a port and a BFD session for each other host, and sends each broadcast to all.
+/// The most hosts in a mesh. Each host has a port and a BFD session for each other host, and sends each
+/// broadcast to all of them.
 const MAX_MESH_HOSTS: usize = 128;
 
 impl NetworkState {

@@ -25,8 +25,8 @@ use crate::{
     },
 };
 
-/// The number of epochs in each timeline's range. A leader that hosts refuse tries again with a new epoch at
-/// most some times per second. At ten per second, it would reach the range of the next timeline after 3,500
+/// The number of epochs in each timeline's range. A leader that hosts refuse tries again with a new epoch, at
+/// most a few times per second. At ten per second, it would reach the range of the next timeline after 3,500
 /// years.
 pub const EPOCHS_PER_TIMELINE: u64 = 1 << 40;
 
@@ -34,7 +34,8 @@ pub const EPOCHS_PER_TIMELINE: u64 = 1 << 40;
 /// backup, and 4,096 timelines still fit into the 24 bits of a VNI, which follows its network's id.
 pub(super) const SKIPPED_IDS: u32 = 1 << 12;
 
-/// A new timeline skips this many session ids. Each operator's command opens a session.
+/// A new timeline skips this many session ids. Each operator's command opens a session, so the old timeline
+/// uses far more of these than of other ids.
 const SKIPPED_SESSIONS: u64 = 1 << 32;
 
 /// The events of each timeline have their own range of numbers, so that a reader who resumes misses none.
@@ -108,7 +109,7 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
-    /// The state with which `asterismd recover` starts a cluster. It does not pass through the log.
+    /// The state with which `asterismd recover` starts a cluster. The recovery does not pass through the log.
     ///
     /// # Errors
     /// The last epoch is used up.
@@ -136,6 +137,8 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
+    /// Moves the epoch and the counters of ids beyond those that the old timeline may use, and records the
+    /// event.
     pub(super) fn begin_timeline(&mut self, epoch: u64, cause: TimelineCause) {
         self.epoch = epoch;
         self.last_pool = self.last_pool.saturating_add(SKIPPED_IDS);
@@ -148,6 +151,8 @@ impl NetworkState {
         self.record(EventKind::TimelineBegun { epoch, cause });
     }
 
+    /// Adds the hosts that a restored backup lacks as leaving, with their pools, so that their rows are
+    /// removed. `pools` and `hosts` are those of the state before the restore.
     fn let_newcomers_leave(
         &mut self,
         pools: impl Iterator<Item = Pool>,
@@ -180,7 +185,7 @@ impl NetworkState {
         }
     }
 
-    /// Whether a pool has the same name or the same XAPI.
+    /// Whether the state has a pool with the same name or the same XAPI.
     fn is_same_pool_known(&self, pool: &Pool) -> bool {
         let uuid = |pool: &Pool| pool.xapi().map(|xapi| xapi.uuid);
         let is_same =
@@ -189,7 +194,8 @@ impl NetworkState {
     }
 }
 
-/// A XAPI pool is deleted with its last host. A static pool stays until an operator removes it.
+/// The record of a pool that a restored backup lacks. A XAPI pool is deleted with its last host. A static
+/// pool stays until an operator removes it.
 fn leaving(mut pool: Pool) -> Pool {
     pool.bfd_multipliers.clear();
     if let Management::Xapi(xapi) = &mut pool.management {
@@ -198,6 +204,7 @@ fn leaving(mut pool: Pool) -> Pool {
     pool
 }
 
+/// The first epoch of the timeline after the one that contains `epoch`.
 pub(super) fn next_timeline(epoch: u64) -> Result<u64, Refusal> {
     let next = (epoch / EPOCHS_PER_TIMELINE).checked_add(1);
     let first = next.and_then(|next| next.checked_mul(EPOCHS_PER_TIMELINE));

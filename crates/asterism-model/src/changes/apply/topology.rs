@@ -135,7 +135,7 @@ impl NetworkState {
         }
     }
 
-    /// A choice that stays keeps its cause and its age.
+    /// The choice of `holder`. If the holder is unchanged, the choice keeps its cause and its age.
     fn choice<T: Copy + PartialEq>(
         &self,
         holder: T,
@@ -149,6 +149,7 @@ impl NetworkState {
         }
     }
 
+    /// Records an event for each difference between two topologies: VNI, shape, centers, standbys and moves.
     pub(super) fn record_elections(&mut self, id: NetworkId, before: Option<&Topology>, after: &Topology) {
         let Some(network) = self.network_or_trunk(id).map(|network| network.name.clone()) else { return };
         let mut events = Vec::new();
@@ -238,7 +239,7 @@ impl NetworkState {
     }
 }
 
-/// Cut at a character, within [`MAX_EVIDENCE`].
+/// Cuts evidence to [`MAX_EVIDENCE`] bytes, at the boundary of a character.
 fn shortened(evidence: &str) -> String {
     let end = (0..=MAX_EVIDENCE.min(evidence.len())).rev().find(|end| evidence.is_char_boundary(*end));
     evidence[..end.unwrap_or(0)].to_owned()

@@ -19,7 +19,8 @@ use crate::{
 };
 
 impl NetworkState {
-    /// The networks with ids above `last_known` are new.
+    /// Puts each network into the right trunk or into none, and deletes the trunks without members. The
+    /// networks with ids above `last_known` were created by the current operation.
     pub(super) fn regroup(&mut self, last_known: u32) {
         if self.is_grouped() {
             return;
@@ -110,6 +111,7 @@ impl NetworkState {
         id
     }
 
+    /// Puts a network into a trunk, or gives it its own tunnels and a new VNI if `trunk` is `None`.
     fn move_network(&mut self, id: NetworkId, trunk: Option<NetworkId>) {
         // A host that missed changes may still have the network's earlier tunnels, in another shape.
         let vni_number = trunk.is_none().then(|| self.take_number());
@@ -118,7 +120,7 @@ impl NetworkState {
         }
     }
 
-    /// An id that no network will have.
+    /// Uses up a network id that no network will have, to derive a trunk's id or a VNI from it.
     fn take_number(&mut self) -> NetworkId {
         self.last_network = self.last_network.saturating_add(1);
         NetworkId(self.last_network)
@@ -126,7 +128,8 @@ impl NetworkState {
 }
 
 impl PrivateNetwork {
-    /// Networks for which this is equal can share tunnels.
+    /// The settings that decide about the network's tunnels and centers. Networks with equal values can share
+    /// tunnels.
     pub fn tunnel_settings(&self) -> impl Ord {
         settings(self)
     }

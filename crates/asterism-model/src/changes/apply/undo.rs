@@ -31,17 +31,20 @@ use crate::{
     },
 };
 
-/// How many deleted networks the state remembers. An export restores any number.
+/// How many deleted networks the state remembers. Each stays in all snapshots with its settings and its
+/// firewall. An export can restore networks that the state has forgotten.
 const MAX_DELETED: usize = 256;
 
 impl NetworkState {
+    /// Whether the feature level allows restoring networks, and keeping hosts and pools that are leaving.
     pub(crate) fn can_undo(&self) -> bool {
         self.level >= FeatureLevel::UNDO
     }
 
+    /// Stores what is needed to restore a network that is about to be deleted.
     pub(super) fn remember_deleted(&mut self, id: NetworkId) {
         let Some(network) = self.networks.get(&id).filter(|_| self.can_undo()) else { return };
-        // A stored network names its transports.
+        // This can't fail, since a stored network names its transports.
         let Ok(spec) = NetworkConfig::of(self, network).spec() else { return };
         let mut deleted = DeletedNetwork::new(spec, NetworkIdentity::of(self, network));
         deleted.vni_number = network.vni_number;
@@ -116,7 +119,7 @@ impl NetworkState {
                 known: known.into_iter().collect(),
             });
         };
-        // The planner allocates it again. It also knows the keys that other software has taken since.
+        // The planner allocates the VNI again. It also knows the keys that other software has taken since.
         identity.vni = None;
         identity.trunk = None;
         spec.tunnels.get_or_insert_default();
@@ -152,8 +155,8 @@ impl NetworkState {
         })
     }
 
-    /// Replaces the record of a leaving host. Networks may have changed meanwhile, so it is checked as a new
-    /// host is.
+    /// Cancels the removal of a host, and replaces its record. Networks may have changed meanwhile, so a
+    /// static host is checked like a new one.
     pub(super) fn keep_host(&mut self, mut host: Host, standing: Standing) -> Applied {
         self.check_not_leaving(host.pool)?;
         if host.xapi.is_none() {
@@ -175,7 +178,8 @@ impl NetworkState {
         self.pool_named(name).filter(|pool| pool.is_leaving() && self.can_undo()).map(|pool| pool.id)
     }
 
-    /// An XCP-ng pool gets all its hosts back. Those of a static pool are kept one by one.
+    /// Cancels the removal of a pool. An XCP-ng pool gets all its hosts back. The hosts of a static pool must
+    /// be kept one by one.
     pub(super) fn keep_pool(&mut self, id: PoolId) -> Applied {
         let revision = self.bump();
         self.record(EventKind::PoolKept { pool: self.pool_name(id) });

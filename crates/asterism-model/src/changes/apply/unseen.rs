@@ -1,5 +1,5 @@
-//! Keeps [`Unseen`] up to date. It compares the state before and after an operation, so commands, files and
-//! restored backups need no rules of their own.
+//! Keeps [`Unseen`] up to date. The state before an operation is compared with the state after it, so
+//! commands, files and restored backups need no rules of their own.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,20 +20,23 @@ use crate::{
     },
 };
 
-/// Four for each possible network. Beyond that, the oldest is dropped.
+/// The most openings: four for each possible network. Beyond that, the oldest is dropped.
 const MAX_OPENINGS: usize = 16_384;
 
-/// What is compared of the state before an operation.
+/// The parts of the state before an operation that are needed to update [`Unseen`] after it.
 pub(super) struct Before {
     timeline: u64,
     last_host: u32,
+    /// The number of hosts.
     hosts: usize,
     unseen: Shared<Unseen>,
-    /// Only pools, hosts and networks, and only if the operation can remove a way in.
+    /// A state with only the pools, hosts and networks. Set only if the operation can remove a way into a
+    /// network.
     intent: Option<NetworkState>,
 }
 
 impl Before {
+    /// `None` below the feature level that records openings.
     pub(super) fn of(state: &NetworkState, operation: &Operation) -> Option<Self> {
         let may_close = matches!(
             operation,
@@ -66,11 +69,13 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
+    /// Updates [`Unseen`] after an operation. New hosts are listed as not yet answered, and each removed way
+    /// gets an opening. Openings end for hosts that were forgotten, and for ways that are wanted again.
     pub(super) fn follow_unseen(&mut self, before: Before) {
         let mut restored = Shared::default();
         if self.timeline() != before.timeline {
             restored = std::mem::replace(&mut self.unseen, before.unseen);
-            // They may have answered in the other timeline.
+            // The hosts may have answered in the other timeline.
             self.unseen.hosts.clear();
         } else if self.last_host != before.last_host {
             self.unseen.hosts.extend(self.hosts.keys().filter(|host| host.0 > before.last_host));
@@ -102,8 +107,8 @@ impl NetworkState {
         }
     }
 
-    /// Each with the pools whose hosts may have its rows. Roles do not narrow that down: a silent host keeps
-    /// the rows of a role that it has lost.
+    /// The ways that `old` has and this state lacks, each with the pools whose hosts may have its rows. Roles
+    /// do not narrow the hosts down: a silent host keeps the rows of a role that it has lost.
     fn ways_removed_since(&self, old: &Self) -> Vec<(Way, BTreeSet<PoolId>)> {
         let mut removed = Vec::new();
         for (&network, record) in old.networks.iter().filter(|(id, it)| self.networks.get(id) != Some(it)) {
@@ -140,6 +145,8 @@ impl Unseen {
         }
     }
 
+    /// Strikes the hosts for which `is_closed` holds off each opening, and removes the openings without
+    /// hosts.
     fn close(&mut self, is_closed: impl Fn(u64, &HostId) -> bool) {
         self.openings.retain(|number, opening| {
             if opening.hosts.iter().any(|host| is_closed(*number, host)) {

@@ -21,15 +21,16 @@ use crate::{
 pub struct Change {
     pub resource: Resource,
     pub action: Action,
-    /// Empty for a removal.
+    /// The fields that differ. Empty for a removal.
     pub fields: Vec<FieldChange>,
     pub impacts: Vec<Impact>,
     /// Set if the change ends a network's isolation.
     pub exposure: Option<Impact>,
-    /// The network, and the pools that it leaves.
+    /// Set if a network leaves pools: the network's id, and the names of these pools.
     pub withdrawal: Option<(NetworkId, Vec<Name>)>,
 }
 
+/// What a change does to its resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
     Create,
@@ -37,9 +38,10 @@ pub enum Action {
     Remove,
 }
 
+/// The old and the new value of one field, as text. `None` if the field is absent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FieldChange {
-    /// As a path: `transports.storage.mtu`.
+    /// The field's path, such as `transports.storage.mtu`.
     pub field: String,
     pub before: Option<String>,
     pub after: Option<String>,
@@ -72,6 +74,7 @@ pub fn all_changes(state: &NetworkState, next: &NetworkState) -> Vec<Change> {
     all.filter(|change| change.action != Action::Update || !change.fields.is_empty()).collect()
 }
 
+/// The states before and after a change, each with its configuration.
 struct States<'a> {
     state: &'a NetworkState,
     next: &'a NetworkState,
@@ -157,7 +160,7 @@ fn withdrawal(
     (!left.is_empty()).then_some((old.id, left))
 }
 
-/// Files omit these defaults, but a change shows both values.
+/// Adds the defaults that files omit, so that a change shows both the old and the new value.
 pub(super) fn with_defaults(mut resource: Value) -> Value {
     if let Some(fields) = resource.as_object_mut() {
         fields.entry("shape").or_insert_with(|| Shape::Stars.to_string().into());
@@ -182,6 +185,7 @@ pub(super) fn changed_fields(before: &Value, after: &Value) -> Vec<FieldChange> 
     changes.filter(|change| change.before != change.after).collect()
 }
 
+/// The values in a JSON tree as text, by their paths.
 fn flatten(path: &str, value: &Value) -> BTreeMap<String, String> {
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let dot = if path.is_empty() { "" } else { "." };

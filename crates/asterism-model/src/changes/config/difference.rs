@@ -16,8 +16,10 @@ use crate::{
     },
 };
 
-/// A value may be a whole certificate. In characters.
+/// The most characters that are shown of one value. A value may be a whole certificate.
 const MAX_VALUE: usize = 80;
+/// The most fields that a line lists; the others are only counted. Events and audit entries store the line,
+/// so a higher limit would enlarge the state.
 const MAX_FIELDS: usize = 12;
 
 /// A resource as it was before an operation.
@@ -46,8 +48,9 @@ impl Before {
         Some(Self { resource, value: value_of(state, &former), policy: policy_of(state, &former).cloned() })
     }
 
-    /// Such as `mtu 1450 -> 1400`. A gateway comes first, since it ends a network's isolation. Of a resource
-    /// that was created or removed, nothing else is listed.
+    /// Describes how the resource in `state` differs from its earlier form, such as `mtu 1450 -> 1400`. A
+    /// gateway comes first, since it ends a network's isolation. For a resource that was created or removed,
+    /// only the gateway is listed.
     pub fn difference(self, state: &NetworkState) -> String {
         let values = [self.value, value_of(state, &self.resource)];
         let is_update = values.iter().all(Option::is_some);

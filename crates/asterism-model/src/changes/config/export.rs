@@ -28,7 +28,8 @@ impl Configuration {
         Self::with_names(state, |_| true)
     }
 
-    /// A part of [`Self::of`] that has these resources. It costs little in a large cluster.
+    /// A part of [`Self::of`] that contains at least these resources. It is much cheaper than the whole
+    /// configuration of a large cluster.
     pub(super) fn covering<'a>(
         state: &NetworkState,
         resources: impl IntoIterator<Item = &'a Resource>,
@@ -62,7 +63,7 @@ impl Configuration {
         all
     }
 
-    /// The resources that it defines.
+    /// The resources that the configuration defines.
     pub fn resources(&self) -> impl Iterator<Item = Resource> {
         let settings = self.settings.iter().map(|_| Resource::Settings);
         let pools = self.pools.iter().map(|pool| Resource::Pool(pool.name.clone()));

@@ -82,6 +82,7 @@ impl NetworkConfig {
     }
 }
 
+/// The differences between two policies, as fields below `firewall`. `None` stands for no firewall.
 pub(super) fn changes(before: Option<&Shared<Policy>>, after: Option<&Shared<Policy>>) -> Vec<FieldChange> {
     if before == after {
         return Vec::new();
@@ -113,6 +114,7 @@ pub(super) fn changes(before: Option<&Shared<Policy>>, after: Option<&Shared<Pol
     changes.0
 }
 
+/// Collects the differences between two policies.
 struct Changes(Vec<FieldChange>);
 
 impl Changes {
@@ -122,6 +124,7 @@ impl Changes {
         }
     }
 
+    /// Adds the rules that are new, changed or removed, and a change of the order of the others.
     fn add_rules(&mut self, [before, after]: [&[Rule]; 2]) {
         let mut old: BTreeMap<&Name, (usize, &Rule)> =
             before.iter().enumerate().map(|(index, rule)| (&rule.name, (index, rule))).collect();

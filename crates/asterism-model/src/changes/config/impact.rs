@@ -39,11 +39,13 @@ pub enum Scope {
         network: NetworkId,
         hosts: BTreeSet<HostId>,
     },
-    /// The VMs that are still attached to deleted networks. Without any, there is no impact.
+    /// The VMs that are still attached to deleted networks. If there are none, there is no impact.
     Deleted(Vec<NetworkId>),
+    /// All VMs on one host.
     Host(HostRef),
 }
 
+/// The effects of changing a network, or of deleting it if `new` is `None`.
 pub(super) fn of_network(
     state: &NetworkState,
     old: &PrivateNetwork,
@@ -104,7 +106,8 @@ fn only_gateway<'a>(network: &'a PrivateNetwork, other: Option<&PrivateNetwork>)
     network.gateway.as_ref().filter(|gateway| !other.is_some_and(|other| other.has_same_place(gateway)))
 }
 
-/// A network that is restored, or that has the name of a deleted one.
+/// The effect of a network that is restored, or that has the name of a deleted one. Other new networks affect
+/// no VM.
 pub(super) fn of_new_network(state: &NetworkState, new: &PrivateNetwork) -> Option<Impact> {
     if state.has_known(new.id) {
         return Some(Impact {
@@ -122,7 +125,7 @@ pub(super) fn of_new_network(state: &NetworkState, new: &PrivateNetwork) -> Opti
     })
 }
 
-/// The hosts that leave a network because they can't encrypt, or lack its new transport.
+/// The effect on hosts that leave a network because they can't encrypt, or lack its new transport.
 fn left_out(state: &NetworkState, old: &PrivateNetwork, new: &PrivateNetwork) -> Option<Impact> {
     // A static host without the transport is refused, so it gets the transport in the same change.
     let leaves = |host: &&Host| {
@@ -139,6 +142,7 @@ fn left_out(state: &NetworkState, old: &PrivateNetwork, new: &PrivateNetwork) ->
     })
 }
 
+/// The effect of changing a host, or of removing it if `new` is `None`.
 pub(super) fn of_host(old: &HostConfig, new: Option<&HostConfig>) -> Option<Impact> {
     let scope = Scope::Host(old.name.clone());
     let Some(new) = new else {

@@ -30,9 +30,9 @@ pub struct Request {
     /// Replace the cluster that the `identity` of `wanted` describes.
     pub take_over: bool,
     pub preconditions: BTreeMap<Resource, Precondition>,
-    /// For the XCP-ng pools that are new or whose access changes.
+    /// The tested access for each XCP-ng pool that is new or whose access changes.
     pub accesses: BTreeMap<Name, TestedAccess>,
-    /// For the first encrypted network.
+    /// A new secret for tunnel keys, if the request has the first encrypted network.
     pub tunnel_secret: Option<SealedSecret>,
 }
 
@@ -46,7 +46,7 @@ pub enum Prune {
     Unlimited,
 }
 
-/// An access with which the leader has logged in to a pool.
+/// The access data with which the leader has logged in to a pool, and the inventory that it read there.
 #[derive(Debug, Clone)]
 pub struct TestedAccess {
     pub access: XapiAccess,
@@ -54,6 +54,7 @@ pub struct TestedAccess {
     pub has_new_password: bool,
 }
 
+/// The batch for a request, and a preview of its result.
 #[derive(Debug, Clone)]
 pub struct Plan {
     pub batch: Batch,
@@ -121,6 +122,7 @@ pub fn plan(state: &NetworkState, request: &Request) -> Result<Plan, ConfigError
     })
 }
 
+/// The resources to remove because `kept` lacks them.
 fn pruned(
     current: &Configuration,
     kept: &BTreeSet<Resource>,

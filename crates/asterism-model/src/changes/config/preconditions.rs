@@ -6,6 +6,8 @@ use super::{Configuration, Precondition, Resource};
 use crate::state::{NetworkState, requests::refusal::Refusal};
 
 impl NetworkState {
+    /// Checks that each resource is absent, exists, or has the version that its precondition names.
+    ///
     /// # Errors
     /// A precondition does not hold.
     pub fn check_preconditions(

@@ -49,13 +49,16 @@ enum Phase {
     RemovePools,
 }
 
+/// Collects the steps for a request, by phase.
 struct Steps<'a> {
     state: &'a NetworkState,
     request: &'a Request,
     phases: BTreeMap<Phase, Vec<Step>>,
+    /// The resources to remove. A network is taken off this list if it turns out to be renamed.
     removed: BTreeSet<Resource>,
 }
 
+/// The operations that bring the state to the wanted configuration, ordered by [`Phase`].
 pub(super) fn steps(
     state: &NetworkState,
     request: &Request,
@@ -355,7 +358,8 @@ impl NetworkConfig {
     }
 }
 
-/// The leader has replaced each `xapi_network` with its transport, unless both were given.
+/// The pools of a network, each with its transport. The leader has replaced each `xapi_network` with its
+/// transport, unless both were given, which is an error.
 fn attachments(
     resource: &Resource,
     network: &NetworkConfig,
@@ -370,6 +374,7 @@ fn attachments(
     specs.collect()
 }
 
+/// Refuses a new value for a field that can't be changed.
 fn immutable<T: PartialEq + Display>(
     resource: &Resource,
     field: &str,
@@ -384,6 +389,7 @@ fn immutable<T: PartialEq + Display>(
     Err(ConfigError::invalid(resource, field, problem))
 }
 
+/// The wanted value, if it differs from the current one.
 fn changed<T: PartialEq + Clone>(current: &T, wanted: &T) -> Option<T> {
     (current != wanted).then(|| wanted.clone())
 }

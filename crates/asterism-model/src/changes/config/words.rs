@@ -2,6 +2,7 @@
 //!
 //! The replicated state stores them in the differences of events, so a change needs a feature level.
 
+/// The word that commands use for a key of a file.
 pub fn field(key: &str) -> &str {
     match key {
         "is_encrypted" => "encrypted",
@@ -11,6 +12,7 @@ pub fn field(key: &str) -> &str {
     }
 }
 
+/// The word that commands use for a value of this key.
 pub fn value<'a>(key: &str, value: &'a str) -> &'a str {
     if (key, value) == ("standing", "disabled") { "drained" } else { value }
 }

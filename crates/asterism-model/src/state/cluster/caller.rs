@@ -14,12 +14,12 @@ pub enum AccessRole {
     Viewer,
     /// Changes pools, hosts, networks and settings.
     Operator,
-    /// Changes the cluster itself: its replicas, its state as a whole.
+    /// Changes the cluster itself: its controllers, or its state as a whole.
     Admin,
 }
 
 impl AccessRole {
-    /// From the least to the greatest.
+    /// All roles, ordered from the fewest permissions to the most.
     pub const ALL: [Self; 3] = [Self::Viewer, Self::Operator, Self::Admin];
 
     /// The DNS name of the role in a certificate.

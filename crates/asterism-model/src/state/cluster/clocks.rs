@@ -8,20 +8,22 @@ use std::{collections::BTreeMap, fmt};
 
 use crate::{base::id::NodeId, state::Timestamp};
 
-/// How far a clock may be off the majority's, in milliseconds. Machines without NTP drift apart by seconds a
-/// day; what is further off was set wrong.
+/// How far a clock may differ from the majority's, in milliseconds. Machines without NTP drift apart by
+/// seconds a day, so a clock that is further off was set wrong.
 pub const CLOCK_TOLERANCE_MS: u64 = 60_000;
 
 /// The result of comparing the voters' clocks. Offsets are milliseconds ahead of the reference clock.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ComparedClocks {
-    /// The majority's time.
+    /// The offset of the majority's time.
     pub agreed: i64,
-    /// The voters that are too far from it.
+    /// The voters whose clocks are too far from the majority's time, with their offsets.
     pub off: BTreeMap<NodeId, i64>,
 }
 
 impl ComparedClocks {
+    /// Finds the largest group of clocks that agree, and takes its median as the majority's time.
+    ///
     /// `ahead` contains the clocks that could be read, relative to any one of them; `voters` is the number of
     /// all voters. `None` if no majority of the voters agrees, because then it is unknown which clock is
     /// right.
@@ -33,7 +35,7 @@ impl ComparedClocks {
             let first = clocks.first().copied().unwrap_or_default();
             clocks.iter().take_while(|clock| first.abs_diff(**clock) <= CLOCK_TOLERANCE_MS).count()
         };
-        // Two majorities share a clock; of groups of one size the first is as good as any.
+        // Any two majorities share a clock, so among groups of equal size the first is as good as any.
         let (size, from) = (0..sorted.len()).rev().map(|from| (near(from), from)).max_by_key(|it| it.0)?;
         if size * 2 <= voters {
             return None;
@@ -45,7 +47,8 @@ impl ComparedClocks {
     }
 }
 
-/// The time that goes into a command: that of the machine's clock, unless it is far from what is expected.
+/// The time that goes into a command: the machine's time, or `expected` if the two differ by more than
+/// [`CLOCK_TOLERANCE_MS`].
 pub fn plausible_time(machine: Timestamp, expected: Timestamp) -> Timestamp {
     if machine.0.abs_diff(expected.0) > CLOCK_TOLERANCE_MS { expected } else { machine }
 }

@@ -34,6 +34,8 @@ use crate::state::{
     requests::{command::Operation, refusal::Refusal},
 };
 
+/// A number that says which features all replicas understand.
+///
 /// A release raises the level if it writes something new into the log. A value is never above
 /// [`Self::HIGHEST`]: a replica stops at a higher level in its log or in a snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -43,7 +45,7 @@ pub struct FeatureLevel(u32);
 impl FeatureLevel {
     /// The level of versions without levels, and the default of a state.
     pub const FIRST: Self = Self(1);
-    /// The highest that this program understands.
+    /// The highest level that this program understands.
     pub const HIGHEST: Self = Self(7);
 
     pub fn number(self) -> u32 {
@@ -92,7 +94,7 @@ impl From<FeatureLevel> for u32 {
     }
 }
 
-/// Something that older versions do not understand.
+/// A feature that older versions do not understand, and the level that enables it.
 #[derive(Debug)]
 pub struct Feature {
     /// The feature's name in messages for operators.
@@ -182,6 +184,7 @@ fn is_about_pool_links(operation: &Operation) -> bool {
     matches!(operation, Operation::SetBfdMultiplier { .. })
 }
 
+/// Whether the operation sets `measure_paths`, or replaces a center that loses test packets.
 fn is_about_paths(operation: &Operation) -> bool {
     let has_sick_center = |plan: &TopologyPlan| {
         let of_stars = plan.stars.values().flat_map(|star| [Some(star.cause), star.next.map(|it| it.cause)]);
@@ -212,6 +215,8 @@ fn is_about_gateways(operation: &Operation) -> bool {
         || matches!(operation, Operation::UpdateNetwork { change, .. } if change.gateway.is_some())
 }
 
+/// Whether the operation has a gateway's confirmed VLAN, or the networks of a pool that it is checked
+/// against.
 fn is_about_bindings(operation: &Operation) -> bool {
     let is_bound = |gateway: &Option<crate::state::networks::gateway::Gateway>| {
         gateway.iter().any(|it| it.confirmed.is_some())
@@ -223,6 +228,7 @@ fn is_about_bindings(operation: &Operation) -> bool {
         || matches!(operation, Operation::RecordInventory { inventory, .. } if inventory.has_networks())
 }
 
+/// Whether the operation mentions shared tunnels.
 fn is_about_sharing(operation: &Operation) -> bool {
     matches!(operation, Operation::CreateNetwork(spec) if spec.tunnels.is_some())
         || matches!(operation, Operation::UpdateNetwork { change, .. } if change.tunnels.is_some())

@@ -16,10 +16,10 @@ use crate::{
     state::{networks::network::is_default, requests::refusal::Refusal},
 };
 
-/// How many may be invited at once; an operator adds them one by one.
+/// The most nodes that may be invited at once. An operator adds controllers one by one, so a few are enough.
 pub const MAX_INVITED: usize = 16;
 
-/// See the module.
+/// The invited, drained, removed and rejoining controllers. Raft's own list has the voters and learners.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Membership {
     /// Nodes that the leader should add as members.
@@ -43,14 +43,14 @@ pub struct Membership {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Readmission {
     pub directory: DirectoryId,
-    /// How often it was readmitted. A higher number is newer information.
+    /// How often the node was readmitted. A higher number is newer information.
     pub count: u64,
 }
 
 /// The address and role of an invited node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invitation {
-    /// `host:port`
+    /// The node's address, as `host:port`.
     pub address: String,
     pub role: MemberRole,
     /// The member that leaves in the same step in which this one becomes a voter.
@@ -58,6 +58,7 @@ pub struct Invitation {
     pub replaces: Option<NodeId>,
 }
 
+/// The role of a controller in Raft.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[derive(strum::Display)]
@@ -86,13 +87,15 @@ pub enum MemberChange {
     Retire {
         node: NodeId,
     },
+    /// Forbids the node to lead.
     Drain {
         node: NodeId,
     },
+    /// Lets the node lead again.
     Undrain {
         node: NodeId,
     },
-    /// The node has lost acknowledged data. It leaves consensus, and rejoins with an empty data directory.
+    /// The node has lost acknowledged data. It must leave consensus, and rejoin with an empty data directory.
     Renew {
         node: NodeId,
         invitation: Invitation,
@@ -117,7 +120,8 @@ impl MemberChange {
         }
     }
 
-    /// Whether versions before feature level 3 can't read it.
+    /// Whether the change is a step of rejoining with a new data directory. Versions before feature level 3
+    /// can't read these steps.
     pub(crate) fn is_renewal(&self) -> bool {
         match self {
             Self::Renew { .. } | Self::Readmit { .. } => true,
@@ -182,12 +186,12 @@ impl Membership {
         &self.renewing
     }
 
-    /// `None` for a node that still has its first data directory.
+    /// The node's last readmission. `None` for a node that still has its first data directory.
     pub fn readmission(&self, node: NodeId) -> Option<Readmission> {
         self.readmitted.get(&node).copied()
     }
 
-    /// `None` if nothing changed.
+    /// Applies a change, and returns its event; `None` if nothing changed.
     pub(crate) fn change(&mut self, change: &MemberChange) -> Result<Option<MemberEvent>, Refusal> {
         match change {
             MemberChange::Invite { node, invitation } => self.invite(*node, invitation),
@@ -212,13 +216,14 @@ impl Membership {
         if self.retired.contains(&node) {
             return Err(Refusal::NodeRetired { node });
         }
-        // This includes a node that was invited and is not a member yet.
+        // A node that was invited, and is not a member yet, is renewed too.
         self.invited.remove(&node);
         let known = self.renewing.insert(node, invitation.clone());
         Ok(known.is_none().then_some(MemberEvent::Renewing))
     }
 
-    /// Only after [`MemberChange::Renew`]: a repeated or late one changes nothing.
+    /// Invites a renewing node again, with its new directory. Has an effect only after
+    /// [`MemberChange::Renew`], so a repeated or late command changes nothing.
     fn readmit(&mut self, node: NodeId, directory: DirectoryId) -> Option<MemberEvent> {
         let invitation = self.renewing.remove(&node)?;
         self.invited.insert(node, invitation);
@@ -255,7 +260,8 @@ impl Membership {
         self.readmitted.remove(&node);
     }
 
-    /// Starts a timeline with the current members. All other known nodes are retired.
+    /// Prepares a recovery: retires the `lost` members and all nodes that are joining or rejoining, and ends
+    /// all drains.
     pub(crate) fn survived_by(&mut self, lost: impl IntoIterator<Item = NodeId>) {
         self.retired.extend(lost);
         let invited = std::mem::take(&mut self.invited);
@@ -264,7 +270,7 @@ impl Membership {
         self.drained.clear();
     }
 
-    /// Ids that another timeline retired stay retired, except those of current members.
+    /// Also retires the ids that another timeline has retired, except those of the current `members`.
     pub(crate) fn inherit(&mut self, other: &Self, members: &BTreeSet<NodeId>) {
         self.retired.extend(other.retired.difference(members));
     }

@@ -42,8 +42,8 @@ pub enum SecretOwner {
 impl SecretOwner {
     /// The associated data of the encryption. A secret that is copied to another owner can't be decrypted.
     ///
-    /// It is unique for each owner: a pool's password has the 16 bytes of the uuid alone, as in the first
-    /// version; every other kind begins with its name and a zero, and is longer.
+    /// The data is unique for each owner. A pool's password has only the 16 bytes of the uuid, as in the
+    /// first version. Every other kind is longer, and begins with its name and a zero.
     pub fn authenticated(self) -> Vec<u8> {
         match self {
             Self::XapiPassword(pool) => pool.0.to_be_bytes().to_vec(),
@@ -61,12 +61,12 @@ pub struct ReencryptedSecret {
 }
 
 impl NetworkState {
-    /// The key that secrets are sealed with, by its id; absent as long as none was ever chosen.
+    /// The id of the cluster key that encrypts the secrets. `None` until a key is chosen.
     pub fn secrets_key(&self) -> Option<&str> {
         self.secrets_key.as_deref()
     }
 
-    /// Every secret there is.
+    /// All secrets in the state, each with its owner.
     pub fn secrets(&self) -> impl Iterator<Item = (SecretOwner, &SealedSecret)> {
         let pools = self.pools.values().filter_map(|pool| pool.xapi());
         let passwords = pools.map(|xapi| (SecretOwner::XapiPassword(xapi.uuid), &xapi.access.password));

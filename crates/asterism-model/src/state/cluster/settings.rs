@@ -13,14 +13,14 @@ use crate::state::{
 /// The settings that apply to all controllers and hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterSettings {
-    /// How many BFD packets a host may send in a second, over all of its tunnels. Intervals are lengthened to
-    /// keep it.
+    /// How many BFD packets a host may send in a second, over all of its tunnels. BFD intervals grow to stay
+    /// within this budget.
     pub bfd_budget: u32,
     pub mode: Mode,
     /// Whether a network is extended to an XCP-ng pool when one of its VMs arrives there.
     #[serde(default, skip_serializing_if = "is_default")]
     pub auto_extend: bool,
-    /// What a new network gets if it can share, and the operator does not choose.
+    /// The tunnels of a new network that could share tunnels, if the operator does not choose.
     #[serde(default, skip_serializing_if = "is_default")]
     pub default_tunnels: TunnelMode,
     /// Whether the leader measures the paths between hosts with test packets.
@@ -40,10 +40,11 @@ fn is_on(setting: &bool) -> bool {
 }
 
 impl ClusterSettings {
-    /// Smallest budget: a host with a few tunnels at the default interval. Largest: more than a switch was
-    /// seen to handle.
+    /// The smallest and the largest valid budget. The smallest suffices for a host with a few tunnels at the
+    /// default interval. The largest is more than a switch was seen to handle.
     pub const BFD_BUDGET: (u32, u32) = (100, 1_000_000);
 
+    /// The settings after a change. Refuses a BFD budget that is out of range.
     pub(crate) fn with(self, change: SettingsChange) -> Result<Self, Refusal> {
         let (min, max) = Self::BFD_BUDGET;
         if let Some(value) = change.bfd_budget.filter(|value| !(min..=max).contains(value)) {
@@ -59,6 +60,7 @@ impl ClusterSettings {
         })
     }
 
+    /// The change that leads to `wanted`. It has only the fields that differ.
     pub(crate) fn change_to(self, wanted: SettingsConfig) -> SettingsChange {
         SettingsChange {
             bfd_budget: wanted.bfd_budget.filter(|it| *it != self.bfd_budget),
@@ -70,7 +72,8 @@ impl ClusterSettings {
         }
     }
 
-    /// A later setting must be left out while it has its default, since replicas compare digests of this.
+    /// The settings as a configuration file has them. A setting that a later release adds must be left out
+    /// while it has its default, since replicas compare digests of the result.
     pub(crate) fn to_config(self) -> SettingsConfig {
         SettingsConfig {
             bfd_budget: Some(self.bfd_budget),
@@ -97,7 +100,7 @@ impl fmt::Display for ClusterSettings {
 
 impl Default for ClusterSettings {
     fn default() -> Self {
-        // 400 tunnels at the default interval.
+        // The budget suffices for 400 tunnels at the default interval.
         Self {
             bfd_budget: 4000,
             mode: Mode::Active,

@@ -19,7 +19,8 @@ use crate::{
 /// the uuid of the private network, the same in all of its pools.
 pub const PLUGIN_NETWORK_KEY: &str = "xo:sdn-controller:private-network-uuid";
 
-/// Keys by which ports were marked before that one, in `Port.other_config`.
+/// The keys in `Port.other_config` with which the plugin marked its ports before it used
+/// [`PLUGIN_NETWORK_KEY`].
 pub const OLD_PLUGIN_PORT_KEYS: [&str; 4] = [
     "private_pool_wide",
     "cross_pool",
@@ -30,26 +31,27 @@ pub const OLD_PLUGIN_PORT_KEYS: [&str; 4] = [
 /// The key in `external_ids` of an adopted Interface that holds the tunnel's Asterism name.
 pub const TUNNEL_KEY: &str = "asterism-tunnel";
 
-/// Where a network came from.
+/// Marks a network as adopted from Xen Orchestra's plugin.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Adoption {
     /// The plugin's uuid of the private network.
     pub plugin: XapiUuid,
-    /// It is being released, and is removed from the state once none of our keys is left on it.
+    /// Whether the network is being handed back to the plugin. The network is removed from the state once
+    /// none of Asterism's keys is left on it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_releasing: bool,
 }
 
-/// A pool's own network that carries an adopted one.
+/// The XAPI network object that carries an adopted network in one pool.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct AdoptedNetwork {
     /// `network.uuid` in the pool's XAPI.
     pub uuid: XapiUuid,
-    /// `network.bridge`: of the pool's choosing, the same on all of its hosts.
+    /// `network.bridge`: the pool chooses this name, and all of its hosts use it.
     pub bridge: String,
 }
 
-/// A network to take over, as it was found.
+/// A network to adopt, as the leader found it in the pools.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdoptionSpec {
     pub name: Name,
@@ -59,13 +61,13 @@ pub struct AdoptionSpec {
     pub vni: Vni,
     #[serde(default, skip_serializing_if = "is_default")]
     pub shape: Shape,
-    /// Never empty.
+    /// The network's pools, by name. Never empty.
     pub pools: BTreeMap<Name, AdoptedPoolSpec>,
-    /// One of `pools`.
+    /// The pool that the plugin made the pool-center; one of `pools`.
     pub pool_center: Name,
 }
 
-/// A pool of a network to take over.
+/// One pool's part of a network to adopt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdoptedPoolSpec {
     pub network: AdoptedNetwork,

@@ -18,7 +18,7 @@ const OWN_IP_KEY: &str = "bfd_src_ip";
 /// The IP address to which every Open vSwitch sends BFD.
 const SWITCHES_IP: &str = "169.254.1.0";
 
-/// Random bytes from which the address of each network is derived.
+/// Random bytes from which the BFD address of each network is derived.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BfdSecret(pub [u8; 16]);
 
@@ -32,20 +32,23 @@ impl fmt::Debug for BfdSecret {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BfdAddress([u8; 6]);
 
-/// The addresses of one end of a tunnel.
+/// The BFD addresses of one end of a tunnel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BfdAddresses {
     pub sends_to: BfdAddress,
     pub accepts: BfdFilter,
 }
 
-/// The BFD packets that an end takes as its peer's. It forwards the others like any frame.
+/// The BFD packets that a tunnel's end takes as its peer's. The end forwards other BFD packets like any
+/// frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BfdFilter {
-    /// Also those between routers in VMs, which then take the tunnel down.
+    /// All BFD packets, including those between routers in VMs, which then take the tunnel down.
     All,
-    /// Those to the IP address that switches use. Open vSwitch before 2.14 takes all.
+    /// Packets to the IP address that switches use for BFD. Open vSwitch before 2.14 accepts all packets
+    /// instead.
     Switches,
+    /// Only packets to this MAC address.
     Only(BfdAddress),
 }
 
@@ -65,7 +68,7 @@ impl NetworkState {
 }
 
 impl BfdAddresses {
-    /// With the default address of Open vSwitch.
+    /// Sends to, and accepts only, the default BFD address of Open vSwitch.
     pub const PUBLIC: Self = Self::only(BfdAddress::PUBLIC);
 
     const fn only(address: BfdAddress) -> Self {
@@ -84,16 +87,17 @@ impl BfdAddresses {
         Some(Self { sends_to: address(DESTINATION_KEY).unwrap_or(BfdAddress::PUBLIC), accepts })
     }
 
+    /// Whether BFD packets go to an address that is derived from the cluster's secret.
     pub fn is_secret(self) -> bool {
         self.sends_to != BfdAddress::PUBLIC
     }
 
-    /// Its entries of `Interface.bfd`, ordered by key.
+    /// The entries of `Interface.bfd` that set these addresses, ordered by key.
     pub(crate) fn pairs(&self) -> [Option<Pair<'_>>; 3] {
         [
             self.is_secret().then_some((DESTINATION_KEY, &self.sends_to)),
-            // A bridge drops a frame from an address to itself. So one without the session shows it to no
-            // guest.
+            // The source equals the destination, because a bridge drops a frame from an address to itself. A
+            // bridge that lacks the BFD session thus shows the secret address to no guest.
             self.is_secret().then_some((SOURCE_KEY, &self.sends_to)),
             match &self.accepts {
                 BfdFilter::All => None,
@@ -105,6 +109,7 @@ impl BfdAddresses {
 }
 
 impl BfdAddress {
+    /// The default destination of BFD packets in Open vSwitch.
     const PUBLIC: Self = Self([0x00, 0x23, 0x20, 0x00, 0x00, 0x01]);
 
     fn derive(secret: BfdSecret, network: NetworkId) -> Self {
@@ -112,7 +117,7 @@ impl BfdAddress {
         Self::of_hash(&hash.into())
     }
 
-    /// A locally administered unicast address, which leaves 46 bits.
+    /// Makes a locally administered unicast address, which keeps 46 bits of the hash.
     pub(crate) fn of_hash(hash: &[u8; 32]) -> Self {
         Self([hash[0] & 0xfc | 0x02, hash[1], hash[2], hash[3], hash[4], hash[5]])
     }

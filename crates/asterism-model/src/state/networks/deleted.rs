@@ -14,26 +14,27 @@ use crate::{
     },
 };
 
-/// What brings a deleted network back.
+/// The settings and ids that are needed to restore a deleted network.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeletedNetwork {
     pub spec: NetworkSpec,
     pub identity: NetworkIdentity,
-    /// From its last topology. Hosts that missed the deletion still have such tunnels.
+    /// The wiring of the network's last topology. Hosts that missed the deletion still have such tunnels.
     #[serde(default, skip_serializing_if = "is_default")]
     pub wiring: Wiring,
+    /// Set if the network was deleted during a change of its shape.
     #[serde(default, skip_serializing_if = "is_default")]
     pub temporary_vni: Option<Vni>,
     /// See [`crate::PrivateNetwork::vni_number`].
     #[serde(default, skip_serializing_if = "is_default")]
     pub vni_number: Option<NetworkId>,
-    /// Only in the state, never in a command.
+    /// The policy of the network's firewall. Only the state has it; a command never does.
     #[serde(default, skip_serializing_if = "is_default")]
     pub firewall: Option<Shared<Policy>>,
 }
 
 impl DeletedNetwork {
-    /// A network that was not being converted.
+    /// The record of a network that has no firewall and was not changing its shape.
     pub(crate) fn new(spec: NetworkSpec, identity: NetworkIdentity) -> Self {
         Self {
             wiring: Wiring::of(spec.shape),

@@ -22,15 +22,16 @@ use crate::{
 /// The key in `external_ids` of the root row by which a host reports an active guard.
 pub const GUARD_KEY: &str = "asterism-guard";
 
-/// The key next to it that contains the host's IPsec daemon and its version, with underscores for spaces.
+/// The key in `external_ids` of the root row that contains the host's IPsec daemon and its version, with
+/// underscores for spaces.
 pub const DAEMON_KEY: &str = "asterism-ipsec";
 
 /// The value of `options:egress_pkt_mark` of protected tunnels, which guards check. Hosts have it in their
 /// installed firewall rules, so it must never change.
 pub const GUARD_MARK: u32 = 0xa57e;
 
-/// What ESP adds to a packet at most, in bytes (RFC 4303 §2, RFC 4106 §4): header 8, nonce 8, padding to 4,
-/// trailer 2, and 16 of AES-GCM.
+/// The most bytes that ESP adds to a packet (RFC 4303 §2, RFC 4106 §4): 8 of header, 8 of nonce, up to 3 of
+/// padding, 2 of trailer, and the 16 of AES-GCM's tag.
 pub(crate) const ESP_OVERHEAD: u16 = 8 + 8 + 3 + 2 + 16;
 
 /// The state of a host's IPsec guard, as its database last showed it.
@@ -93,7 +94,7 @@ pub enum Authentication {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, thiserror::Error)]
 #[serde(rename_all = "snake_case")]
 pub enum EncryptionObstacle {
-    /// Its tunnels leave the switch without passing the kernel.
+    /// The host's tunnels leave the switch without passing the kernel.
     #[error("its bridges run in userspace, which bypasses IPsec; it needs the datapath `system`")]
     Datapath,
     #[error(
@@ -125,7 +126,7 @@ impl Host {
         self.encryption_obstacle().is_none().then_some(by)
     }
 
-    /// What keeps the host out of all encrypted networks.
+    /// The reason why the host can't join any encrypted network, if there is one.
     pub fn encryption_obstacle(&self) -> Option<EncryptionObstacle> {
         match (self.datapath, self.guard) {
             (Datapath::Netdev, _) => Some(EncryptionObstacle::Datapath),
@@ -156,7 +157,7 @@ impl PrivateNetwork {
 /// How a tunnel's packets are encrypted.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Protection {
-    /// Nothing.
+    /// Packets are not encrypted.
     #[default]
     None,
     /// Packets are marked, and leave the host only through IPsec.

@@ -36,20 +36,24 @@ pub enum NetworkOption {
     XapiPool,
 }
 
+/// Two options that a network can't have together.
 #[derive(Debug)]
 pub struct Exclusion {
-    /// The one that is refused.
+    /// The option that is refused.
     pub option: NetworkOption,
+    /// The option that causes the refusal.
     pub other: NetworkOption,
-    /// The audit trail replicates refusals, so a change of this text needs a feature level.
+    /// The reason, for operators. The audit trail replicates refusals, so a change of this text needs a
+    /// feature level.
     pub why: &'static str,
+    /// Whether the exclusion applies at a feature level.
     pub holds_at: fn(FeatureLevel) -> bool,
 }
 
-/// The reason of the one exclusion that a feature level has ended.
+/// Why a network with a gateway can't share tunnels below [`FeatureLevel::SHARED_GATEWAYS`].
 pub const UNSHARED_GATEWAY: &str = "a gateway needs a root and a standby of its own";
 
-/// The first one that applies to an option is reported.
+/// All exclusions. If several apply to an option, the first is reported.
 pub const EXCLUSIONS: &[Exclusion] = {
     use NetworkOption::{
         Adopted, Encryption, FixedVni, Gateway, Geneve, GreOverIpv6, Mesh, Nat, SharedTunnels, XapiPool,
@@ -82,7 +86,7 @@ const fn exclude(option: NetworkOption, other: NetworkOption, why: &'static str)
     Exclusion { option, other, why, holds_at: |_| true }
 }
 
-/// What is checked together with a network.
+/// What a network's options are checked against: only its own settings, or also one of its hosts or pools.
 #[derive(Clone, Copy)]
 pub(crate) enum Part<'a> {
     Settings,
@@ -91,6 +95,7 @@ pub(crate) enum Part<'a> {
 }
 
 impl NetworkOption {
+    /// Whether the network, or the given host or pool, has this option.
     fn is_used(self, network: &PrivateNetwork, part: Part<'_>) -> bool {
         let transport = if let Part::Host(host) = part { network.transport_of(host) } else { None };
         match self {
@@ -144,6 +149,7 @@ impl NetworkState {
         })
     }
 
+    /// The first exclusion that forbids `option` for the network at the current feature level.
     fn exclusion(
         &self,
         option: NetworkOption,

@@ -18,7 +18,7 @@ use crate::{
     },
 };
 
-/// IEEE 802.1Q reserves 0 and 4095.
+/// The valid VLAN tags. IEEE 802.1Q reserves 0 and 4095.
 pub const TAGS: RangeInclusive<u16> = 1..=4094;
 
 /// Joins a network to a VLAN. The network is then no longer isolated.
@@ -59,28 +59,32 @@ pub struct ConfirmedVlan {
 }
 
 impl ConfirmedVlan {
+    /// Whether both mean the same VLAN. The label does not count, since it may change.
     pub fn is_same(&self, other: &Self) -> bool {
         (self.tag, self.uuid) == (other.tag, other.uuid)
     }
 }
 
 impl Gateway {
-    /// 0 for untagged frames. `None` if only hosts or the pool can tell.
+    /// The gateway's VLAN tag, or 0 for untagged frames. `None` if only hosts or the pool can tell.
     pub fn tag(&self) -> Option<u16> {
         self.vlan.or(self.confirmed.as_ref().and_then(|it| it.tag))
     }
 
+    /// Whether both gateways name the same pool, bridge and VLAN.
     pub fn has_same_name(&self, other: &Self) -> bool {
         (&self.pool, &self.bridge, self.vlan) == (&other.pool, &other.bridge, other.vlan)
     }
 
-    /// Whether both have one name, which is not known to mean two VLANs.
+    /// Whether both gateways lead to the same VLAN, as far as is known: they name the same pool, bridge and
+    /// VLAN, and their confirmations don't differ.
     pub fn has_same_place(&self, other: &Self) -> bool {
         let confirmed = self.confirmed.as_ref().zip(other.confirmed.as_ref());
         self.has_same_name(other) && confirmed.is_none_or(|(ours, theirs)| ours.is_same(theirs))
     }
 
-    /// How the pool differs from what was confirmed. No host may have a patch then.
+    /// Describes how the VLAN in the pool's inventory differs from the confirmed one. While it differs, no
+    /// host may have the gateway's patch port. `None` if no difference is known.
     pub fn change_in(&self, inventory: Option<&PoolInventory>) -> Option<String> {
         let (bridge, confirmed) = (&self.bridge, self.confirmed.as_ref()?);
         let Some(tag) = confirmed.tag else { return Some(format!("no VLAN is confirmed for {bridge}")) };
@@ -95,7 +99,7 @@ impl Gateway {
         (!has_tag).then(|| format!("{bridge} is now {now}"))
     }
 
-    /// `Office (VLAN 120)`, `VLAN 120 on br1`, `br1 (untagged)` or `br1`.
+    /// The VLAN in words: `Office (VLAN 120)`, `VLAN 120 on br1`, `br1 (untagged)` or `br1`.
     pub fn vlan_text(&self) -> String {
         let label = self.confirmed.as_ref().map(|it| &it.label).filter(|it| !it.is_empty());
         match (self.tag(), label) {
@@ -112,6 +116,7 @@ impl fmt::Display for Gateway {
     }
 }
 
+/// A tag in words: `VLAN 120`, or `untagged` for 0.
 pub fn tag_text(tag: u16) -> String {
     if tag == 0 { "untagged".into() } else { format!("VLAN {tag}") }
 }
@@ -123,7 +128,7 @@ impl NetworkState {
         Some((self.pool_named(&gateway.pool)?.id, gateway))
     }
 
-    /// The gateways that use these tunnels, each with its network.
+    /// The gateways of all networks that use the tunnels of `owner`, each with its network.
     pub fn gateways_over(&self, owner: NetworkId) -> impl Iterator<Item = (NetworkId, &Gateway)> + Clone {
         let has_any = self.network_or_trunk(owner).is_some_and(|owner| owner.gateway.is_some());
         let members = has_any.then(|| self.members_of(owner)).into_iter().flatten();
@@ -135,7 +140,8 @@ impl NetworkState {
         self.pool_named(&gateway.pool)?.xapi()?.inventory.as_ref()
     }
 
-    /// See [`Gateway::change_in`].
+    /// Describes how a gateway's VLAN differs from the confirmed one, by the recorded inventory. See
+    /// [`Gateway::change_in`].
     pub fn change_of(&self, gateway: &Gateway) -> Option<String> {
         gateway.change_in(self.inventory_for(gateway))
     }

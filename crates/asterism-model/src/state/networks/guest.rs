@@ -1,9 +1,10 @@
-//! A VM's port as a host shows it. The state keeps the last ones of a host that does not answer.
+//! A VM's port as a host shows it. For a host that does not answer, the state keeps the ports that were last
+//! seen.
 
 use serde::{Deserialize, Serialize};
 
-/// Schema: `Interface` and its `Port`, plugged into a network's bridge and not ours. Texts are empty if the
-/// software that plugged it in did not write them.
+/// An `Interface` and its `Port` that other software has plugged into a network's bridge. A text is empty if
+/// that software did not write it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct ObservedGuest {
     /// `Interface.mtu`, if the device has the MTU of the VM's interface.
@@ -12,7 +13,7 @@ pub struct ObservedGuest {
     pub mac: String,
     /// The id of the VM in the software that runs it.
     pub vm: String,
-    /// The id of the VM's interface there.
+    /// The id of the VM's interface in the software that runs the VM.
     pub interface: String,
     /// `Port.tag`: only ports with the same VLAN tag, or none, exchange frames.
     #[serde(default)]

@@ -15,7 +15,7 @@ pub enum LeftOut {
     /// refused.
     #[error("it has no address on {0}")]
     NoAddress(TransportName),
-    /// The network is encrypted.
+    /// The network is encrypted, and the host can't encrypt it.
     #[error(transparent)]
     NotEncrypting(EncryptionObstacle),
 }

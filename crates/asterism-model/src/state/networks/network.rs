@@ -33,14 +33,15 @@ pub struct PrivateNetwork {
     #[serde(default, skip_serializing_if = "is_default")]
     pub description: String,
     pub encapsulation: Encapsulation,
-    /// Largest IP packet in bytes that a VM may send: at most the smallest transport's MTU less the overhead.
+    /// The largest IP packet that a VM may send, in bytes. It is at most the smallest MTU of the transports,
+    /// less the tunnel's overhead.
     pub mtu: u16,
     /// The VNI that the operator asked for; the one in use is in the topology.
     pub requested_vni: Option<Vni>,
     pub resilience: Resilience,
     #[serde(default, skip_serializing_if = "is_default")]
     pub detection: Detection,
-    /// Never empty.
+    /// The pools that the network spans. Never empty.
     pub pools: BTreeMap<PoolId, PoolAttachment>,
     /// The preferred pool-center; one of `pools`.
     pub preferred_pool: Option<PoolId>,
@@ -50,7 +51,7 @@ pub struct PrivateNetwork {
     /// Set if the network was adopted from Xen Orchestra's plugin.
     #[serde(default, skip_serializing_if = "is_default")]
     pub adoption: Option<Adoption>,
-    /// Whether its frames travel by IPsec or not at all.
+    /// Whether the network's frames travel only through IPsec.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_encrypted: bool,
     /// How the hosts of an encrypted network authenticate each other.
@@ -60,13 +61,14 @@ pub struct PrivateNetwork {
     pub gateway: Option<Gateway>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub tunnels: TunnelMode,
-    /// Set if, and only if, its tunnels are shared.
+    /// The [trunk](crate::trunk) whose tunnels the network uses. Set if, and only if, `tunnels` is `shared`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trunk: Option<NetworkId>,
-    /// The number that its VNI follows, instead of its id.
+    /// The number from which the network's VNI is derived, instead of its id. A network gets one when it
+    /// leaves a trunk, since a host may still have its earlier tunnels under the earlier VNI.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vni_number: Option<NetworkId>,
-    /// A trunk has none.
+    /// The network's firewall. A trunk never has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub firewall: Option<Firewall>,
     /// The state's revision when this record last changed, apart from the firewall's members.
@@ -87,18 +89,19 @@ impl PrivateNetwork {
         self.encapsulation.overhead(transport) + tag + if self.is_encrypted { ESP_OVERHEAD } else { 0 }
     }
 
-    /// Whether it is being handed back.
+    /// Whether the network is being handed back to Xen Orchestra's plugin.
     pub fn is_releasing(&self) -> bool {
         self.adoption.is_some_and(|adoption| adoption.is_releasing)
     }
 
-    /// Its bridge on the hosts of a pool, to which VMs are attached.
+    /// The name of the network's bridge on the hosts of a pool. VMs are attached to this bridge.
     pub fn bridge(&self, pool: PoolId) -> String {
         let adopted = self.pools.get(&pool).and_then(|attachment| attachment.adopted.as_ref());
         adopted.map_or_else(|| bridge_name(self.id), |adopted| adopted.bridge.clone())
     }
 
-    /// What carries the network's tunnels on a host of one of its pools.
+    /// The transport that carries the network's tunnels on a host. `None` if the host lacks it, or is in
+    /// another pool.
     pub fn transport_of<'a>(&self, host: &'a Host) -> Option<&'a Transport> {
         host.transports.get(&self.pools.get(&host.pool)?.transport)
     }
@@ -107,7 +110,7 @@ impl PrivateNetwork {
 /// How one pool takes part in a network.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PoolAttachment {
-    /// Which transport of its hosts carries the tunnels.
+    /// The transport that carries the tunnels on the pool's hosts.
     pub transport: TransportName,
     /// The preferred star-center; a host of the pool.
     pub preferred_host: Option<HostId>,
@@ -148,7 +151,7 @@ pub enum Encapsulation {
 }
 
 impl Encapsulation {
-    /// All of them, for help and errors.
+    /// All encapsulations, for help and errors.
     pub const ALL: [Self; 3] = [Self::Vxlan, Self::Gre, Self::Geneve];
 
     /// Whether a pool's XAPI has tunnels of this kind (`tunnel.protocol`), without which its hosts' firewalls
@@ -241,7 +244,7 @@ impl Vni {
         self.0
     }
 
-    /// The next greater one, unless this is the greatest.
+    /// The following VNI, unless this is the greatest.
     pub fn next(self) -> Option<Self> {
         Self::new(self.0 + 1)
     }

@@ -1,5 +1,7 @@
-//! The choices made for a network: its VNI, the star-center of each pool, the pool-center. Replicated,
-//! sticky, and never derived again from anything else.
+//! The choices made for a network: its VNI, the star-center of each pool, and the pool-center.
+//!
+//! Choices are replicated. Each stays until a plan replaces it, and is never derived again from anything
+//! else.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,15 +21,16 @@ pub struct Topology {
     pub vni: Vni,
     /// The pools that have a star-center. A pool without an available host has no star-center and no tunnels.
     pub stars: BTreeMap<PoolId, Star>,
-    /// The pool whose star-center is the root; one of `stars`, and some exactly when `stars` is not empty.
+    /// The pool whose star-center is the root. It is one of `stars`, and is set exactly when `stars` is not
+    /// empty.
     pub pool_center: Option<Choice<PoolId>>,
     /// The next pool-center during a planned move.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_pool: Option<NextPool>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub wiring: Wiring,
-    /// The tunnels' key from a change of the shape until all hosts have applied it. Hosts of different shapes
-    /// thus exchange no frames.
+    /// The key that tunnels use after a change of the shape, until all hosts have applied the change. Hosts
+    /// of different shapes thus exchange no frames.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub temporary_vni: Option<Vni>,
     /// The keys of the stars' tunnels while the network has a gateway.
@@ -40,12 +43,13 @@ pub struct Topology {
     pub revision: u64,
 }
 
-/// One key for each direction. A tunnel then works only between an uplink and a downlink, so a frame that
-/// came down from a VLAN never travels up again, whatever the age of the hosts' rows.
+/// One tunnel key for each direction. A tunnel then works only between an uplink and a downlink, so a frame
+/// that came down from a VLAN never travels up again, whatever the age of the hosts' rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DirectedKeys {
-    /// Of frames toward the root.
+    /// The key of frames toward the root.
     pub up: Vni,
+    /// The key of frames away from the root.
     pub down: Vni,
 }
 
@@ -55,7 +59,7 @@ impl DirectedKeys {
     }
 }
 
-/// The tunnels that a network has now.
+/// The tunnels that hosts get for a network. During a conversion, this differs from the network's [`Shape`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Wiring {
@@ -93,7 +97,7 @@ impl Topology {
         self.wiring == Wiring::Mesh
     }
 
-    /// All numbers that the network holds.
+    /// All tunnel keys that the network holds: its VNI, a temporary VNI, and directed keys.
     pub fn vnis(&self) -> impl Iterator<Item = Vni> + use<> {
         [self.vni]
             .into_iter()
@@ -155,8 +159,8 @@ pub struct NextCenter {
     pub cause: Cause,
 }
 
-/// Leads traffic away from a center or a standby: tunnels to hosts below it stay up and say that they are not
-/// to be used.
+/// Leads traffic away from a center or a standby. The tunnels to the hosts below it stay up, but signal that
+/// they must not be used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drain {
     pub host: HostId,
@@ -174,10 +178,10 @@ pub struct Drain {
 pub enum DrainExtent {
     /// No host has left yet. Only older versions take this step.
     Announced,
-    /// The center's own standby alone.
+    /// Only the center's own standby leaves.
     Standby,
-    /// All hosts below; of a root all but its standby, by which it stays joined to the others. A star-center
-    /// has no tunnel to its own standby any more.
+    /// All lower hosts leave. A root keeps only its standby, through which it stays joined to the other
+    /// hosts. A star-center no longer has a tunnel to its own standby.
     All,
     /// The host has no tunnels to lower hosts, except from the root to its standby, so its switch forgets the
     /// addresses it learned on them. A former center starts as standby in this state.
@@ -192,12 +196,12 @@ pub struct NextPool {
     /// The hosts below the root and its standby are about to leave. Only older versions take this step.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_announced: bool,
-    /// Traffic is led away from the root and its standby, but for the link between the root and its
-    /// successor.
+    /// Whether traffic is led away from the root and its standby. Only the link between the root and its
+    /// successor stays in use.
     pub is_drained: bool,
 }
 
-/// A choice, with why and when it was made.
+/// The holder of a role, with why and when it was chosen.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Choice<T> {
     pub holder: T,
@@ -209,15 +213,15 @@ pub struct Choice<T> {
     pub evidence: Option<String>,
 }
 
-/// Why a choice was made. The one before is in the event that records the change.
+/// Why a role got its holder. The previous holder is in the event that records the change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[derive(strum::Display)]
 #[strum(serialize_all = "snake_case")]
 pub enum Cause {
-    /// There was none.
+    /// The role had no holder before.
     First,
-    /// The operator prefers it, and it is available.
+    /// The operator prefers the new holder, and it is available.
     Preferred,
     /// The previous holder was drained.
     Disabled,
@@ -311,5 +315,6 @@ impl StarPlan {
     }
 }
 
-/// Longest evidence that a choice keeps, in bytes.
+/// The longest evidence that a choice keeps, in bytes. A plan can have evidence for each pool, and must fit
+/// into one entry of the log.
 pub const MAX_EVIDENCE: usize = 160;

@@ -17,11 +17,13 @@ use crate::{
     },
 };
 
-/// The bytes that the tag adds to each frame.
+/// The bytes that a member's VLAN tag adds to each frame.
 pub const TAG_OVERHEAD: u16 = 4;
-/// How many addresses a trunk's bridge learns for all its members. Other bridges learn 8,192.
+/// How many MAC addresses a trunk's bridge can learn. All members share this one table, so it is larger than
+/// the 8,192 entries of other bridges.
 pub const MAC_TABLE_SIZE: u32 = 65_536;
-/// `z0000` in base 36. The ids of networks are below it. VNIs follow ids, so trunks have other VNIs too.
+/// The lowest id of a trunk: `z0000` in base 36. The ids of networks are below it. VNIs follow ids, so the
+/// VNIs of trunks differ from those of networks too.
 pub(crate) const FIRST_ID: u32 = 35 * 36_u32.pow(4);
 
 /// Whether a network has tunnels of its own.
@@ -46,29 +48,32 @@ pub struct SharedEvent {
     pub others: u32,
 }
 
+/// Whether the id is in the range of trunks. The trunk need not exist.
 pub fn is_trunk(id: NetworkId) -> bool {
     (FIRST_ID..=MAX_ID).contains(&id.0)
 }
 
-/// A network's VLAN in any trunk. All members of a trunk, also former ones, are in one block of 4,094 ids.
-/// Ids are never reused, so a tag of a trunk never stands for another network.
+/// A network's VLAN tag in any trunk. All members of a trunk, also former ones, are in one block of 4,094
+/// ids. Ids are never reused, so a tag of a trunk never stands for another network.
 pub fn tag_of(network: NetworkId) -> u16 {
     let offset = network.0.saturating_sub(1) % u32::from(*TAGS.end());
     TAGS.start() + u16::try_from(offset).unwrap_or_default()
 }
 
-/// See [`tag_of`].
+/// The number of the block of 4,094 ids that contains a network's id. Only networks of one block can share a
+/// trunk; see [`tag_of`].
 pub(crate) fn block_of(network: NetworkId) -> u32 {
     network.0.saturating_sub(1) / u32::from(*TAGS.end())
 }
 
 impl NetworkState {
-    /// Each has the name of its oldest member, and the settings of all. Its gateway has only the pool.
+    /// All trunks. A trunk has the name of its oldest member, and the settings that all members have in
+    /// common. A trunk's gateway names only the pool.
     pub fn trunks(&self) -> &BTreeMap<NetworkId, PrivateNetwork> {
         &self.trunks
     }
 
-    /// Everything that has a bridge on its hosts, ordered by id.
+    /// All networks and trunks, ordered by id. Each has a bridge on its hosts.
     pub fn networks_and_trunks(&self) -> impl Iterator<Item = &PrivateNetwork> + Clone {
         self.networks.values().chain(self.trunks.values())
     }
@@ -77,16 +82,17 @@ impl NetworkState {
         if is_trunk(id) { self.trunks.get(&id) } else { self.networks.get(&id) }
     }
 
-    /// Everything that has a topology and tunnels, ordered by id.
+    /// The trunks, and the networks with their own tunnels, ordered by id. Only these have a topology.
     pub fn tunnel_owners(&self) -> impl Iterator<Item = &PrivateNetwork> + Clone {
         self.networks_and_trunks().filter(|network| network.trunk.is_none())
     }
 
-    /// The trunk of a member. Any other id stays as it is.
+    /// The id of the owner of a network's tunnels: the trunk for a member, and otherwise `id` itself.
     pub fn owner_id(&self, id: NetworkId) -> NetworkId {
         self.networks.get(&id).and_then(|network| network.trunk).unwrap_or(id)
     }
 
+    /// The owner of a network's tunnels: its trunk, or else the network itself.
     pub fn tunnel_owner(&self, id: NetworkId) -> Option<&PrivateNetwork> {
         self.network_or_trunk(self.owner_id(id))
     }
@@ -96,7 +102,7 @@ impl NetworkState {
         self.topologies.get(&self.owner_id(id))
     }
 
-    /// The members of a trunk, oldest first. A network stands for itself.
+    /// The members of a trunk, oldest first. For the id of a network, only that network.
     pub fn members_of(&self, owner: NetworkId) -> impl Iterator<Item = &PrivateNetwork> + Clone {
         let ids = if is_trunk(owner) { NetworkId(0)..=owner } else { owner..=owner };
         let networks = self.networks.range(ids).map(|(_, network)| network);

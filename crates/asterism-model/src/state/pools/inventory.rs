@@ -21,22 +21,23 @@ use crate::{
     },
 };
 
-/// A pool's hosts, as its XAPI lists them.
+/// A pool's hosts and networks, as its XAPI lists them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PoolInventory {
     /// `pool.uuid`.
     pub uuid: XapiUuid,
     /// `pool.master`.
     pub master: XapiUuid,
-    /// By `host.uuid`.
+    /// The hosts, by `host.uuid`.
     pub hosts: BTreeMap<XapiUuid, HostInventory>,
-    /// By `network.bridge`. Empty below feature level 5.
+    /// The networks on NICs, bonds and VLANs, by `network.bridge`. Empty below feature level 5.
     #[serde(default, skip_serializing_if = "is_default")]
     pub networks: BTreeMap<TransportName, SiteNetwork>,
 }
 
 impl PoolInventory {
-    /// Whether its networks are known. Every pool has one for management.
+    /// Whether the pool's networks are recorded. Every pool has a management network, so an empty list means
+    /// that they are unknown.
     pub fn has_networks(&self) -> bool {
         !self.networks.is_empty()
     }
@@ -45,7 +46,7 @@ impl PoolInventory {
         self.networks.get(&bridge.parse::<TransportName>().ok()?)
     }
 
-    /// A copy without what replicas of this level would drop.
+    /// A copy without the fields that replicas of this feature level would drop.
     pub fn for_level(&self, level: FeatureLevel) -> Self {
         let mut copy = self.clone();
         if level < FeatureLevel::BOUND_GATEWAYS {
@@ -64,7 +65,7 @@ pub struct SiteNetwork {
     pub uuid: XapiUuid,
     /// `network.name_label`, as one line; need not be unique.
     pub label: String,
-    /// `PIF.VLAN` of its PIFs, 0 without one. Hosts may differ.
+    /// `PIF.VLAN` of the network's PIFs, or 0 for a PIF without a VLAN. Hosts may differ.
     pub tags: BTreeSet<u16>,
 }
 
@@ -79,37 +80,40 @@ impl fmt::Display for SiteNetwork {
 pub struct HostInventory {
     /// From `host.name_label`, or from `host.hostname` or the uuid if the label has no valid characters.
     pub name: Name,
-    /// `host.address`: its management address, where its OVSDB and its XAPI answer.
+    /// `host.address`: the management address, where the host's OVSDB and XAPI answer.
     pub address: IpAddr,
     /// `host.enabled`: false in maintenance, and while it starts.
     pub is_enabled: bool,
     /// `host_metrics.live`: false at once after a clean shutdown, ten minutes late after a crash.
     pub is_live: bool,
-    /// Networks whose PIF on this host has an address, by the network's bridge: it has the same name on all
-    /// hosts of the pool, whatever the devices are called. `Transport.mtu` is `network.MTU`.
+    /// The networks whose PIF on this host has an address, by the network's bridge. A bridge has the same
+    /// name on all hosts of the pool, whatever the devices are called. `Transport.mtu` is `network.MTU`.
     pub transports: BTreeMap<TransportName, Transport>,
-    /// `software_version:product_version` or its like, for operators.
+    /// `software_version:product_version` or a similar entry, shown to operators.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub version: String,
     /// The fingerprint of the certificate that the host uses on port 443 and for its OVSDB on port 6640.
     /// Absent if the pool does not report it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub fingerprint: Option<CertificateFingerprint>,
-    /// The bridges of its management PIF, and of all with an IPv4 or IPv6 configuration. This field and the
-    /// next are empty below feature level 5.
+    /// The bridges of the host's management PIF, and of all its PIFs with an IPv4 or IPv6 configuration.
+    /// Empty below feature level 5.
     #[serde(default, skip_serializing_if = "is_default")]
     pub addressed: BTreeSet<TransportName>,
-    /// `PIF.device` of its NICs, by the bridge that each has while it is in no bond.
+    /// `PIF.device` of the host's NICs, by the bridge that each has while it is in no bond. Empty below
+    /// feature level 5.
     #[serde(default, skip_serializing_if = "is_default")]
     pub nics: BTreeMap<TransportName, String>,
 }
 
-/// What a host is in its pool's XAPI.
+/// The identity and status of a host in its pool's XAPI.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct XapiHost {
     /// `host.uuid`.
     pub uuid: XapiUuid,
+    /// See [`HostInventory::is_enabled`].
     pub is_enabled: bool,
+    /// See [`HostInventory::is_live`].
     pub is_live: bool,
     /// Whether the pool still lists the host. An unlisted host is kept while its switch answers and has rows
     /// of ours, since the pool's database may be outdated.
@@ -119,7 +123,7 @@ pub struct XapiHost {
 }
 
 impl XapiHost {
-    /// Whether its pool has it in service: it lists the host, and the host is not in maintenance.
+    /// Whether the pool lists the host, and has not disabled it for maintenance.
     pub fn is_in_service(&self) -> bool {
         self.is_listed && self.is_enabled
     }

@@ -35,18 +35,19 @@ pub struct Pool {
     /// Whether this static pool was removed together with its hosts, and waits for them to be cleaned up.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_removed: bool,
-    /// For the pools with a higher id whose link loses packets; see [`crate::NetworkState::bfd_multiplier`].
+    /// The BFD multiplier toward each pool with a higher id whose link loses packets; see
+    /// [`crate::NetworkState::bfd_multiplier`].
     #[serde(default, skip_serializing_if = "is_default")]
     pub bfd_multipliers: BTreeMap<PoolId, u32>,
 }
 
 impl Pool {
-    /// Whether the pool is forgotten with its last host.
+    /// Whether the pool is being removed. Such a pool is deleted from the state with its last host.
     pub fn is_leaving(&self) -> bool {
         self.is_removed || self.xapi().is_some_and(|xapi| xapi.is_leaving)
     }
 
-    /// `None` for a static pool.
+    /// The pool's XAPI; `None` for a static pool.
     pub fn xapi(&self) -> Option<&XapiPool> {
         match &self.management {
             Management::Static => None,
@@ -62,10 +63,11 @@ pub struct Host {
     pub pool: PoolId,
     /// Unique in its pool; written `pool/host`.
     pub name: Name,
-    /// Unique in the cluster: a host is in one pool only.
+    /// The host's OVSDB. The endpoint is unique in the cluster, since a host is in one pool only.
     pub ovsdb: OvsdbEndpoint,
     pub datapath: Datapath,
-    /// Keyed by the name of the underlay network. No two hosts share an address on one transport.
+    /// The host's transports, by the name of the underlay network. No two hosts share an address on one
+    /// transport.
     pub transports: BTreeMap<TransportName, Transport>,
     pub standing: Standing,
     /// Whether a leaving host was drained before its removal.
@@ -73,10 +75,11 @@ pub struct Host {
     pub was_drained: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     pub uplinks: Uplinks,
-    /// Whether its Open vSwitch was last seen without `Port.protected`, which a mesh needs.
+    /// Whether the host's Open vSwitch was last seen without `Port.protected`, which a mesh needs.
     #[serde(default, skip_serializing_if = "is_default")]
     pub lacks_protected_ports: bool,
-    /// The shortest BFD interval that its switch keeps up with; 0 unless the leader has slowed it down.
+    /// The shortest BFD interval that the host's switch keeps up with; 0 unless the leader has slowed it
+    /// down.
     #[serde(default, skip_serializing_if = "is_default")]
     pub min_bfd_ms: u32,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -84,7 +87,7 @@ pub struct Host {
     /// The name in the host's IPsec certificate, if it has one.
     #[serde(default, skip_serializing_if = "is_default")]
     pub certificate: Option<Name>,
-    /// What its pool's XAPI says of it; absent in a static pool.
+    /// The host's record in its pool's XAPI; absent in a static pool.
     #[serde(default, skip_serializing_if = "is_default")]
     pub xapi: Option<XapiHost>,
     /// The state's revision when this record last changed.
@@ -164,7 +167,7 @@ pub struct Transport {
     pub address: IpAddr,
     /// Largest IP packet in bytes, headers of the tunnel included.
     pub mtu: u16,
-    /// Where other hosts reach it, if it is behind 1:1 NAT.
+    /// The address at which other hosts reach the transport, if it is behind 1:1 NAT.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outside: Option<IpAddr>,
 }
@@ -175,7 +178,8 @@ impl Transport {
         self.outside.unwrap_or(self.address)
     }
 
-    /// An address that two hosts can't both have. Behind different NATs, inside addresses may repeat.
+    /// The address in which two hosts' transports conflict, if any. Behind different NATs, inside addresses
+    /// may repeat.
     pub(crate) fn shared_with(&self, other: &Self) -> Option<IpAddr> {
         let taken = |one: &Self, other: &Self| {
             Some(one.reached_at()).filter(|it| [other.address, other.reached_at()].contains(it))

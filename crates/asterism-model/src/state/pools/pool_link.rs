@@ -12,7 +12,7 @@ use crate::{
 pub struct PoolLink([PoolId; 2]);
 
 impl PoolLink {
-    /// `None` if both are the same pool.
+    /// The link between two pools, in either order. `None` if both are the same pool.
     pub fn between(one: PoolId, other: PoolId) -> Option<Self> {
         (one != other).then(|| Self([one.min(other), one.max(other)]))
     }
@@ -32,7 +32,7 @@ impl NetworkState {
         PoolLink::between(self.pool_of(host)?, self.pool_of(peer)?)
     }
 
-    /// `p1 and p2`
+    /// A link's name for operators, such as `p1 and p2`.
     pub fn pool_link_label(&self, link: PoolLink) -> String {
         link.pools().map(|pool| self.pool_label(pool)).join(" and ")
     }

@@ -1,7 +1,7 @@
-//! What the leader knows about a pool's trust in the cluster, and what the state records of it.
+//! Whether an XCP-ng pool trusts the cluster: which CA its hosts have, and whether it accepts the account.
 //!
-//! It is replicated so that the next leader recognizes a CA of ours that was replaced, and does not try a
-//! refused password again.
+//! These facts are replicated, so that the next leader recognizes that the cluster's CA was replaced, and
+//! does not try a refused password again.
 
 use std::fmt;
 
@@ -13,10 +13,11 @@ use crate::state::{
     pools::xapi::{CertificateFingerprint, XapiPool},
 };
 
-/// How often a replaced CA is restored within [`WINDOW_MS`]. Software that replaces it more often is left
-/// alone.
+/// How often the cluster's CA is restored within [`WINDOW_MS`] after other software has replaced it. Xen
+/// Orchestra's plugin may replace the CA at each of its starts. Software that replaces it more often is left
+/// alone, since the two would otherwise take turns without end.
 pub const REPAIRS: usize = 3;
-/// See [`REPAIRS`].
+/// The period in which [`REPAIRS`] are counted, in milliseconds: a day.
 pub const WINDOW_MS: u64 = 24 * 3600 * 1000;
 
 /// A fact that the leader reports about a pool.
@@ -48,15 +49,16 @@ impl fmt::Display for PoolReport {
     }
 }
 
-/// The CA of SDN controllers in a pool that has had the cluster's.
+/// The record of which CA a pool's hosts trust for SDN controllers. Only a pool that has had the cluster's CA
+/// has one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PoolAuthority {
     /// The cluster's CA that the pool last had.
     pub ours: CertificateFingerprint,
-    /// The CA that replaced it.
+    /// The CA that has replaced the cluster's, if any.
     #[serde(default, skip_serializing_if = "is_default")]
     pub other: Option<CertificateFingerprint>,
-    /// When it was replaced, the last few times.
+    /// The times of the last replacements, oldest first; at most one more than [`REPAIRS`].
     #[serde(default, skip_serializing_if = "is_default")]
     pub replaced: Vec<Timestamp>,
 }
@@ -83,7 +85,7 @@ impl XapiPool {
                 true
             }
             PoolReport::TrustsOther(other) => {
-                // A pool that never had ours has lost nothing.
+                // A pool that never had the cluster's CA has lost nothing.
                 let Some(known) = self.authority.as_mut().filter(|known| known.other != Some(other)) else {
                     return false;
                 };

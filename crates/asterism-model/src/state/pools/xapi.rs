@@ -18,10 +18,10 @@ use crate::{
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Management {
-    /// The operator.
+    /// The operator adds and removes the hosts.
     #[default]
     Static,
-    /// The pool's XAPI.
+    /// The pool's XAPI lists the hosts.
     Xapi(Box<XapiPool>),
 }
 
@@ -34,18 +34,20 @@ pub struct XapiPool {
     /// The last inventory; absent until the pool was first read.
     #[serde(default, skip_serializing_if = "is_default")]
     pub inventory: Option<PoolInventory>,
-    /// Whether the operator removed it: its hosts are leaving, and it is forgotten with the last of them.
+    /// Whether the operator has removed the pool. Its hosts are then leaving, and the pool is deleted with
+    /// the last of them.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_leaving: bool,
     /// Whether the pool has ever carried a network. Since then its hosts may have rows of ours, and must
     /// accept our connections until the pool is removed. Recorded from feature level 2 on.
     #[serde(default, skip_serializing_if = "is_default")]
     pub has_carried: bool,
-    /// Absent until its hosts were seen to trust the cluster's CA. This field and the next are recorded from
+    /// Which CA the pool's hosts trust. Absent until they were seen to trust the cluster's CA. Recorded from
     /// feature level 3 on.
     #[serde(default, skip_serializing_if = "is_default")]
     pub authority: Option<PoolAuthority>,
-    /// When it last refused the account that is stored; absent where it did not.
+    /// When the pool last refused the stored account; absent if it accepts the account. Recorded from feature
+    /// level 3 on.
     #[serde(default, skip_serializing_if = "is_default")]
     pub refused_at: Option<Timestamp>,
 }
@@ -61,7 +63,7 @@ pub struct XapiAccess {
 }
 
 impl XapiAccess {
-    /// Whether the access is the same, apart from the trusted certificates.
+    /// Whether both have the same addresses, user and password. The trusted certificates may differ.
     pub fn is_same_way(&self, other: &Self) -> bool {
         self.addresses == other.addresses && self.user == other.user && self.password == other.password
     }
@@ -96,7 +98,7 @@ impl XapiAddress {
 impl FromStr for XapiAddress {
     type Err = XapiAddressError;
 
-    /// Without a scheme, `https` is meant.
+    /// An address without a scheme gets `https`.
     fn from_str(text: &str) -> Result<Self, XapiAddressError> {
         let error = || XapiAddressError(text.to_owned());
         let text = text.trim();
@@ -128,7 +130,8 @@ impl fmt::Debug for XapiAddress {
 pub enum XapiTrust {
     /// The hosts' certificates chain to one of these CAs (PEM).
     Authority(String),
-    /// Exactly these certificates. Over a trusted session, the pool reports those of its other hosts.
+    /// Only these certificates are trusted. Over a trusted session, the pool reports those of its other
+    /// hosts.
     Fingerprints(BTreeSet<CertificateFingerprint>),
 }
 

@@ -1,6 +1,6 @@
 //! The alarms that leaders have recorded, and the webhooks that get their events (ADR 54).
 //!
-//! No plan reads them, and they do not raise the revision.
+//! No plan reads alarms or webhooks, and their changes do not raise the revision.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -19,11 +19,13 @@ use crate::{
     },
 };
 
-/// The field of an event that no webhook gets. It has the reason of the silence.
+/// The name of the field that marks an event of a silenced alarm. Its value is the reason of the silence. No
+/// webhook gets such an event.
 pub const SILENCED: &str = "silenced";
-/// The field of an event with the worst severity that webhooks were told of its alarm.
+/// The name of an event's field with the worst severity that webhooks were told for the event's alarm.
 pub const WORST_SEVERITY: &str = "worst_severity";
 
+/// The open alarms, their recent events, and their silences.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Alarms {
     /// The number of the last recorded [`AlarmReport`].
@@ -32,8 +34,9 @@ pub struct Alarms {
     pub open: BTreeMap<String, Arc<Alarm>>,
     /// The end of the last recorded loss of the quorum.
     pub quorum_returned: Timestamp,
+    /// The recent events of alarms, oldest first. The list is also the queue of all webhooks.
     pub events: VecDeque<Arc<Recorded>>,
-    /// By the alarm's id. A silence outlasts the end of its alarm, which may flap.
+    /// The silences, by the alarm's id. A silence outlasts the end of its alarm, which may flap.
     #[serde(default, skip_serializing_if = "is_default")]
     pub silences: BTreeMap<String, Silence>,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -49,98 +52,108 @@ pub struct Absences {
     pub empty_hosts: BTreeSet<HostId>,
 }
 
+/// An operator's order to keep an alarm from the webhooks for some time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Silence {
     pub until: Timestamp,
     pub reason: String,
-    /// The alarm when it was silenced. A worse one ends the silence.
+    /// The alarm as it was when it was silenced. The silence ends if the alarm gets worse.
     pub accepted: Arc<Alarm>,
 }
 
+/// Starts, renews or ends a silence.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SilenceChange {
     /// The alarm's id.
     pub alarm: String,
-    /// `None` ends the silence.
+    /// The end of the silence. `None` ends it at once.
     pub until: Option<Timestamp>,
     pub reason: String,
 }
 
+/// A problem that a leader has recorded, and that has not ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alarm {
     pub since: Timestamp,
     pub is_critical: bool,
-    /// The fields of its events, as the leader has worded them.
+    /// The fields of the alarm's events, as the leader has worded them.
     pub fields: BTreeMap<String, String>,
 }
 
+/// The changes of alarms that a leader proposes in one log entry.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct AlarmReport {
     pub epoch: u64,
-    /// One more than [`Alarms::reports`]. Another report is a repetition, and is ignored.
+    /// One more than [`Alarms::reports`]. A report with another number is a repetition, and is ignored.
     pub number: u64,
-    /// `None` ends the alarm.
+    /// The alarms that began or changed, by id. `None` ends an alarm.
     pub open: BTreeMap<String, Option<Alarm>>,
     pub quorum_returned: Option<Timestamp>,
     pub events: Vec<Observation>,
-    /// With [`Silence::until`], so that a silence stays which an operator has just renewed.
+    /// The silences to remove, each with its [`Silence::until`]. A silence that an operator has just renewed
+    /// has another end, and stays.
     #[serde(default, skip_serializing_if = "is_default")]
     pub ended_silences: BTreeMap<String, Timestamp>,
-    /// `None` if they are unchanged.
+    /// The new absences; `None` if they are unchanged.
     #[serde(default, skip_serializing_if = "is_default")]
     pub absences: Option<Absences>,
 }
 
-/// Its queue is [`Alarms::events`], from `delivered` on.
+/// A receiver of alarms' events, and its progress. Its queue is the part of [`Alarms::events`] after
+/// `delivered`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Webhook {
     pub receiver: Receiver,
-    /// The sequence number of the last event that it needs no more.
+    /// The sequence number of the last event that the webhook has received or does not need.
     pub delivered: u64,
-    /// How many events were discarded before it got them. Its next message says so.
+    /// How many events were discarded before the webhook got them. The next message reports this number.
     pub missed: u64,
     /// Why deliveries keep failing.
     pub error: Option<String>,
 }
 
+/// The settings of a webhook: where its messages go, and what they contain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Receiver {
-    /// The URL.
+    /// The encrypted URL.
     pub secret: SealedSecret,
-    /// The body is plain text instead of JSON.
+    /// Whether the body is plain text instead of JSON.
     pub is_text: bool,
-    /// It gets no alarm that has only been a warning.
+    /// Whether the webhook skips alarms that have only been warnings.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_critical_only: bool,
 }
 
+/// Adds, replaces or removes a webhook.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WebhookChange {
     pub name: Name,
-    /// `None` removes the webhook.
+    /// The new settings. `None` removes the webhook.
     pub receiver: Option<Receiver>,
 }
 
+/// The result of the leader's attempt to post one message to a webhook.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Delivery {
     pub epoch: u64,
     pub webhook: Name,
-    /// The last event of the message.
+    /// The sequence number of the last event in the message.
     pub through: u64,
-    /// [`Webhook::missed`] as the message has told it.
+    /// The value of [`Webhook::missed`] that the message reported.
     pub missed: u64,
-    /// `None` if the receiver has accepted it.
+    /// Why the attempt failed; `None` if the receiver accepted the message.
     pub error: Option<String>,
 }
 
 impl Alarms {
+    /// The events that a webhook has yet to get, oldest first.
     pub fn pending_for(&self, webhook: &Webhook) -> impl Iterator<Item = &Arc<Recorded>> {
         self.events.iter().filter(|event| webhook.awaits(event))
     }
 }
 
 impl Webhook {
-    /// Whether it has yet to get the event.
+    /// Whether the webhook has yet to get the event.
     pub(crate) fn awaits(&self, event: &Recorded) -> bool {
         let fields = &event.observation.fields;
         let is_critical = |name| fields.get(name).is_some_and(|it| it == Severity::Critical.into_str());
@@ -155,7 +168,7 @@ impl Alarm {
         if self.is_critical { Severity::Critical } else { Severity::Warning }
     }
 
-    /// Empty if it has no such field.
+    /// The value of a field; empty if the alarm has no such field.
     pub fn field(&self, name: &str) -> &str {
         self.fields.get(name).map_or("", String::as_str)
     }

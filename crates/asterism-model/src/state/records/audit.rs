@@ -25,7 +25,7 @@ pub const MAX_AUDIT: usize = 2000;
 pub(crate) const MAX_STEPS: usize = MAX_AUDIT / 4;
 
 /// The maximum length of an entry's details or refusal, in bytes. A longer text is cut and ends in an
-/// ellipsis.
+/// ellipsis. Together with [`MAX_AUDIT`], this limits the trail's share of a snapshot.
 const MAX_TEXT: usize = 400;
 
 /// Fields without interest for an auditor, or with secrets that must not be shown even encrypted.
@@ -58,9 +58,9 @@ pub struct AuditEntry {
 pub enum AuditResult {
     /// The change was applied, and produced this revision.
     Applied { revision: u64 },
-    /// The state refused it, and why.
+    /// The state refused the change.
     Refused { reason: String },
-    /// The caller's role does not allow it.
+    /// The caller's role does not allow the request.
     NotPermitted,
 }
 
@@ -73,7 +73,7 @@ impl AuditResult {
     }
 }
 
-/// An operation as text: its name, subject and fields.
+/// An operation as the text of an audit entry: its name, subject and fields.
 pub(crate) struct Described {
     pub operation: String,
     pub subject: String,
@@ -81,7 +81,7 @@ pub(crate) struct Described {
 }
 
 impl Described {
-    /// Taken from the stored form, so that a new operation is described without being known here.
+    /// Describes an operation by its stored form, so that a new operation needs no code here.
     pub fn of(operation: &Operation) -> Self {
         let (name, mut fields) = match serde_json::to_value(operation) {
             Ok(Value::Object(variant)) => variant.into_iter().next().unwrap_or_default(),
@@ -112,7 +112,7 @@ impl Described {
     }
 }
 
-/// The narrowest thing that the fields name: a network before a host, a host before its pool.
+/// The narrowest object that the fields name: a network before a host, and a host before its pool.
 fn subject(fields: &Value) -> String {
     let text = |value: Option<&Value>| value.and_then(Value::as_str).map(str::to_owned);
     let network = text(fields.get("network"));
@@ -124,6 +124,7 @@ fn subject(fields: &Value) -> String {
     network.or(host).or(rest).unwrap_or_default()
 }
 
+/// Removes the fields of [`LEFT_OUT`] and all null fields, at any depth.
 fn leave_out(value: &mut Value) {
     match value {
         Value::Object(fields) => {
@@ -135,7 +136,7 @@ fn leave_out(value: &mut Value) {
     }
 }
 
-/// At most [`MAX_TEXT`] bytes of a text.
+/// Cuts a text to [`MAX_TEXT`] bytes, and marks the cut with an ellipsis.
 fn cut(mut text: String) -> String {
     if text.len() > MAX_TEXT {
         let end = (0..=MAX_TEXT).rev().find(|end| text.is_char_boundary(*end)).unwrap_or(0);

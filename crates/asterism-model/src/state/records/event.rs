@@ -24,15 +24,16 @@ use crate::{
     },
 };
 
-/// How many events the state keeps; older ones are dropped.
+/// How many events the state keeps; older ones are dropped. More would enlarge each snapshot.
 pub const MAX_EVENTS: usize = 1000;
 
-/// One event. It has the names of that time; an object that was already removed appears by its id.
+/// One event. Objects have their names of that time; an object that was already removed appears by its id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
     /// Counts up by one with every event of a timeline.
     pub sequence: u64,
     pub at: Timestamp,
+    /// Set if the event concerns shared tunnels.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shared: Option<SharedEvent>,
     /// The old and new values, if `kind` lacks them.
@@ -53,13 +54,13 @@ pub enum EventKind {
         node: NodeId,
         epoch: u64,
     },
-    /// A replica's state was not the majority's after that entry of the log.
+    /// A replica's state differed from the majority's after the log entry `index`.
     ReplicaDiverged {
         node: NodeId,
         index: u64,
     },
-    /// The replicated clock had run ahead by that much: what was recorded before may have dates of the
-    /// future.
+    /// The replicated clock had run ahead by `ahead_ms`, and was set back. Earlier records may have dates in
+    /// the future.
     ClockCorrected {
         ahead_ms: u64,
     },
@@ -73,7 +74,7 @@ pub enum EventKind {
         pool: Name,
         host: Name,
     },
-    /// An operator changed its addresses, transports or OVSDB endpoint.
+    /// An operator changed a host's addresses, transports or OVSDB endpoint.
     HostUpdated {
         pool: Name,
         host: Name,
@@ -85,6 +86,7 @@ pub enum EventKind {
         host: Name,
         standing: Standing,
     },
+    /// The leader set the host's shortest BFD interval; 0 ends the limit.
     HostBfdLimited {
         pool: Name,
         host: Name,
@@ -115,7 +117,7 @@ pub enum EventKind {
     HostCertificateChanged {
         pool: Name,
         host: Name,
-        /// The name in it.
+        /// The name in the certificate.
         certificate: Option<Name>,
     },
     /// The keys of encrypted networks come from another secret.
@@ -123,7 +125,7 @@ pub enum EventKind {
     SettingsChanged {
         settings: ClusterSettings,
     },
-    /// Every replica supports the features of this level. It can't be undone.
+    /// The features of this level are enabled, since every replica supports them. This can't be undone.
     LevelRaised {
         level: FeatureLevel,
     },
@@ -159,8 +161,7 @@ pub enum EventKind {
         node: NodeId,
         change: MemberEvent,
     },
-    /// The state is an old one, or was recovered from one controller's disk. All later epochs are greater
-    /// than this one.
+    /// The cluster was restored, recovered or taken over. All later epochs are greater than `epoch`.
     TimelineBegun {
         epoch: u64,
         cause: TimelineCause,
@@ -178,6 +179,7 @@ pub enum EventKind {
     PoolLeaving {
         pool: Name,
     },
+    /// The pool's removal was cancelled.
     PoolKept {
         pool: Name,
     },
@@ -201,7 +203,7 @@ pub enum EventKind {
         network: Name,
         pool: Name,
     },
-    /// `from` and `to` are VMs behind a firewall.
+    /// A firewall gave a MAC address to another VM. `from` and `to` name the two VMs.
     MacAddressMoved {
         network: Name,
         mac: Mac,
@@ -214,7 +216,7 @@ pub enum EventKind {
         pool: Name,
         host: Name,
     },
-    /// Its traffic now uses the tunnels of this shape.
+    /// The network's traffic has switched to the tunnels of this shape.
     NetworkConverted {
         network: Name,
         shape: Shape,
@@ -229,7 +231,7 @@ pub enum EventKind {
         network: Name,
         to: Name,
     },
-    /// It was taken over from Xen Orchestra's plugin.
+    /// The network was taken over from Xen Orchestra's plugin.
     NetworkAdopted {
         network: Name,
     },
@@ -245,7 +247,7 @@ pub enum EventKind {
         network: Name,
         vni: Vni,
     },
-    /// `from` and `to` are hosts of `pool`. `to` is absent if the pool has no available host.
+    /// A pool has another star-center. `from` and `to` are hosts; `to` is absent if none is available.
     StarCenterElected {
         network: Name,
         pool: Name,
@@ -275,7 +277,7 @@ pub enum EventKind {
         to: Option<Name>,
         cause: Option<Cause>,
     },
-    /// `from` and `to` are pools.
+    /// The network has another pool-center. `from` and `to` are pools.
     PoolCenterElected {
         network: Name,
         from: Option<Name>,

@@ -1,7 +1,7 @@
 //! What leaders have observed: outages of hosts, pools and links, and changes of VMs (ADR 44).
 //!
-//! No decision depends on it. Observations are numbered together with [`crate::Event`]s. They have their own
-//! limits, so that neither elections nor restarting VMs displace an outage.
+//! No decision depends on the history. Observations are numbered together with [`crate::Event`]s. They have
+//! their own limits, so that neither elections nor restarting VMs displace an outage.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -18,16 +18,20 @@ use crate::{
     },
 };
 
-/// The most text in each list of observations.
+/// The most bytes of text in each list of observations; beyond it, the oldest are dropped. A higher limit
+/// would keep more observations, and enlarge each snapshot.
 pub(crate) const MAX_BYTES: usize = 1 << 20;
 
+/// The current outages, and the recent observations about outages and VMs.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct History {
     /// The number of the last recorded [`Report`].
     pub reports: u64,
     /// The outages that have not ended. A later leader reports their end.
     pub outages: Vec<Arc<Outage>>,
+    /// The recent observations about outages, oldest first.
     pub of_outages: VecDeque<Arc<Recorded>>,
+    /// The recent observations about VMs, oldest first.
     pub of_vms: VecDeque<Arc<Recorded>>,
 }
 
@@ -39,6 +43,7 @@ pub struct Observation {
     pub text: String,
 }
 
+/// An observation in the state, with its sequence number and its time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recorded {
     pub sequence: u64,
@@ -46,6 +51,7 @@ pub struct Recorded {
     pub observation: Observation,
 }
 
+/// What has failed in an outage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Fault {
@@ -57,20 +63,23 @@ pub enum Fault {
     Link(HostId, HostId),
     /// No host of the pool answers.
     Unreachable(PoolId),
-    /// The host is in such a pool. This outage has no events, and only remembers the host's VMs.
+    /// The host is in a pool of which no host answers. This outage has no events, and only remembers the
+    /// host's VMs.
     Unseen(HostId),
     /// Two pools work, and all tunnels between them are down.
     Apart(PoolLink),
 }
 
+/// A fault that has not ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outage {
     pub fault: Fault,
     pub since: Timestamp,
-    /// The VMs that the host or pool had then.
+    /// The VMs that the host or pool had when the outage began.
     pub vms: Vec<LastVm>,
 }
 
+/// A VM's port as it was last seen before an outage.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastVm {
     pub network: NetworkId,
@@ -78,10 +87,10 @@ pub struct LastVm {
     pub guest: ObservedGuest,
 }
 
-/// What a leader adds to the history.
+/// What a leader adds to the history in one log entry.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Report {
-    /// One more than [`History::reports`]. Another report is a repetition, and is ignored.
+    /// One more than [`History::reports`]. A report with another number is a repetition, and is ignored.
     pub number: u64,
     pub begun: Vec<Arc<Outage>>,
     pub ended: BTreeSet<Fault>,
@@ -90,7 +99,7 @@ pub struct Report {
 }
 
 impl Fault {
-    /// `None` for a pool or a link.
+    /// The host that has failed; `None` for a pool or a link.
     pub fn host(self) -> Option<HostId> {
         match self {
             Self::Lost(host) | Self::Silent(host) | Self::Unseen(host) => Some(host),
@@ -98,13 +107,14 @@ impl Fault {
         }
     }
 
-    /// Whether it needs [`crate::FeatureLevel::POOL_LINKS`].
+    /// Whether the fault concerns whole pools. Such a fault needs [`crate::FeatureLevel::POOL_LINKS`].
     pub(crate) fn is_about_pools(self) -> bool {
         matches!(self, Self::Unreachable(_) | Self::Unseen(_) | Self::Apart(_))
     }
 }
 
 impl Observation {
+    /// The size of the text and the fields' values, which counts toward the limit of a list.
     pub fn bytes(&self) -> usize {
         self.text.len() + self.fields.values().map(String::len).sum::<usize>()
     }

@@ -1,4 +1,5 @@
-//! The sentences about a role that gets another holder. Each says whom its cause is about.
+//! The sentences of events about a role that gets another holder. Each sentence says whether its cause
+//! concerns the old or the new holder.
 
 use std::fmt::Display;
 
@@ -6,7 +7,7 @@ use crate::{base::name::Name, state::networks::topology::Cause};
 
 pub const POOL_CENTER: &str = "pool-center";
 
-/// `h2 replaces h1 as star-center, because h1 failed`
+/// Words a completed change: `h2 replaces h1 as star-center, because h1 failed`.
 pub fn change(role: &str, from: Option<&Name>, to: Option<&Name>, cause: Option<Cause>) -> String {
     match (from, to) {
         (Some(from), Some(to)) => {
@@ -18,7 +19,7 @@ pub fn change(role: &str, from: Option<&Name>, to: Option<&Name>, cause: Option<
     }
 }
 
-/// `the star-center moves to h2, as an operator asked`
+/// Words the start or the cancellation of a move: `the star-center moves to h2, as an operator asked`.
 pub fn intent(role: &str, to: Option<impl Display>, cause: Option<Cause>) -> String {
     let Some(to) = to else { return format!("the move of the {role} is cancelled") };
     format!("the {role} moves to {to}{}", reason(role, "the present one", "it", cause))
@@ -27,7 +28,7 @@ pub fn intent(role: &str, to: Option<impl Display>, cause: Option<Cause>) -> Str
 fn reason(role: &str, from: &str, to: &str, cause: Option<Cause>) -> String {
     match cause {
         None | Some(Cause::First) => String::new(),
-        // The log has the same cause for both.
+        // The log records `Preferred` both for a gateway's pool and for an operator's preference.
         Some(Cause::Preferred) if role == POOL_CENTER => {
             format!(", because {to} has the gateway or is preferred")
         }

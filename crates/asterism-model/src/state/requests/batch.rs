@@ -19,6 +19,7 @@ use crate::{
 #[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Batch {
+    /// What the planned steps assume about the configuration. The batch is refused if any does not hold.
     pub(crate) preconditions: BTreeMap<Resource, Precondition>,
     pub(crate) steps: Vec<Step>,
     /// The hosts of new XCP-ng pools, so that later steps can refer to them.
@@ -33,7 +34,7 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// Whether it would change nothing.
+    /// Whether the batch would change nothing.
     pub fn is_empty(&self) -> bool {
         self.steps.is_empty() && !self.takes_over
     }
@@ -44,7 +45,7 @@ impl Batch {
 }
 
 impl fmt::Debug for Batch {
-    /// Short enough for a log line; a batch may have thousands of steps.
+    /// Lists only the first steps, to suit a log line. A batch may have thousands.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let steps: Listing<String> = self.steps.iter().map(|step| format!("{:?}", step.operation)).collect();
         write!(f, "{}[{steps}]", if self.takes_over { "take-over " } else { "" })
@@ -64,6 +65,6 @@ pub struct Step {
 pub enum Precondition {
     Absent,
     Exists,
-    /// See [`Configuration::version`](crate::config::Configuration::version).
+    /// The resource exists with this [version](crate::config::Configuration::version).
     Version(String),
 }

@@ -53,10 +53,10 @@ use crate::{
 /// One entry of the log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Command {
-    /// The operator who requested it; absent for commands of the controllers themselves.
+    /// The operator who requested the command; absent for commands of the controllers themselves.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub caller: Option<Caller>,
-    /// Makes a retry take effect once; absent on what the controllers propose themselves.
+    /// Makes a retry take effect once; absent for commands of the controllers themselves.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<RequestId>,
     /// The proposing leader's clock. Only [`Operation::CorrectClock`] turns the state's time back.
@@ -76,7 +76,7 @@ pub struct RequestId {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Operation {
-    /// Initialises the cluster; refused if it is already initialised.
+    /// Gives the cluster its id and name; refused if it already has others.
     InitCluster {
         cluster: ClusterId,
         name: Name,
@@ -96,7 +96,7 @@ pub enum Operation {
         uuid: XapiUuid,
         access: Box<XapiAccess>,
     },
-    /// Another password, address or certificate of a pool's XAPI.
+    /// Sets another password, address or certificate for a pool's XAPI.
     ChangeXapiAccess {
         pool: Name,
         access: Box<XapiAccess>,
@@ -108,13 +108,13 @@ pub enum Operation {
         #[serde(default, skip_serializing_if = "is_default")]
         force: bool,
     },
-    /// The leader saw what a pool's XAPI lists.
+    /// Records the hosts and networks that a pool's XAPI lists.
     RecordInventory {
         pool: PoolId,
         epoch: u64,
         inventory: PoolInventory,
     },
-    /// The leader saw whether a pool trusts the cluster.
+    /// Records whether a pool trusts the cluster.
     RecordPoolReport {
         pool: PoolId,
         epoch: u64,
@@ -135,7 +135,7 @@ pub enum Operation {
     DisableHost {
         host: HostRef,
     },
-    /// Empties the host's target; it is forgotten when its OVSDB is seen to be clean, or at once if `force`.
+    /// Empties the host's target. The host is forgotten when its OVSDB is clean, or at once if `force`.
     RemoveHost {
         host: HostRef,
         force: bool,
@@ -145,25 +145,25 @@ pub enum Operation {
         host: HostId,
         epoch: u64,
     },
-    /// The leader saw what a host's Open vSwitch can do.
+    /// Records whether a host's Open vSwitch has active-backup bonds.
     RecordUplinks {
         host: HostId,
         epoch: u64,
         uplinks: Uplinks,
     },
-    /// The leader saw whether a host's Open vSwitch has protected ports.
+    /// Records whether a host's Open vSwitch has protected ports.
     RecordProtectedPorts {
         host: HostId,
         epoch: u64,
         are_missing: bool,
     },
-    /// The leader saw that a host's tunnels keep failing briefly, or have stopped doing so.
+    /// Slows down the BFD of a host whose tunnels keep failing briefly. A `min_ms` of 0 ends the limit.
     LimitBfd {
         host: HostId,
         epoch: u64,
         min_ms: u32,
     },
-    /// The same for the tunnels between two pools.
+    /// Sets the BFD multiplier between two pools whose tunnels keep failing briefly. `None` resets it.
     SetBfdMultiplier {
         link: PoolLink,
         epoch: u64,
@@ -181,24 +181,24 @@ pub enum Operation {
     /// Replaces the secret from which the keys of encrypted networks are derived.
     TurnTunnelKeys {
         secret: SealedSecret,
-        /// An existing secret is kept.
+        /// Whether to keep a secret that the state already has.
         #[serde(default, skip_serializing_if = "is_default")]
         is_first: bool,
     },
-    /// The leader saw that a replica's state is not the majority's.
+    /// Records that a replica's state differs from the majority's.
     ReportDivergence {
         node: NodeId,
         epoch: u64,
         /// The log index at which the states were compared.
         index: u64,
     },
-    /// The replicated clock is ahead of the voters' clocks, and goes back.
+    /// Sets the replicated clock back, because it is ahead of the voters' clocks.
     CorrectClock {
         epoch: u64,
         to: Timestamp,
     },
     ChangeSettings(SettingsChange),
-    /// Has no effect if the state has one already.
+    /// Sets the secret for BFD addresses, unless the state already has one.
     SetBfdSecret {
         secret: BfdSecret,
     },
@@ -206,8 +206,8 @@ pub enum Operation {
     RaiseLevel {
         level: FeatureLevel,
     },
-    /// Secrets are encrypted with this key from now on, and these already are. A secret that was changed
-    /// meanwhile is not replaced.
+    /// Switches to another cluster key, and replaces `secrets` with their newly encrypted forms. A secret
+    /// that was changed meanwhile is not replaced.
     ResealSecrets {
         key_id: String,
         secrets: Vec<ReencryptedSecret>,
@@ -232,7 +232,7 @@ pub enum Operation {
         to: Name,
     },
     ChangeFirewall(FirewallChange),
-    /// The leader saw VMs of networks with a firewall change.
+    /// Records changes of the VMs in networks with a firewall.
     RecordMembers(MemberReport),
     /// The leader found a bridge without the flows of its firewall.
     RecordLostRules {
@@ -255,13 +255,13 @@ pub enum Operation {
         network: NetworkId,
         epoch: u64,
     },
-    /// The leader has seen the VLAN of a gateway that was stored by name only.
+    /// Confirms the VLAN that the leader has seen for a gateway that was stored by name only.
     BindGateway {
         network: NetworkId,
         epoch: u64,
         gateway: Gateway,
     },
-    /// The leader has seen a VM of the network arrive in a pool that the network does not span.
+    /// Adds a pool to a network, because the leader has seen one of the network's VMs arrive there.
     ExtendNetwork {
         network: NetworkId,
         pool: PoolId,
@@ -316,13 +316,13 @@ pub enum Operation {
     ChangeMembers(MemberChange),
     /// Replaces the state with an earlier one of this cluster, and starts a new timeline.
     RestoreState {
-        /// Without its sessions and events.
+        /// The earlier state, without its sessions and events.
         state: Box<NetworkState>,
         /// The current members.
         members: BTreeSet<NodeId>,
     },
-    /// Starts a new timeline from this state. It is applied to a survivor's disk while no replica runs. It is
-    /// also proposed, without lost members, when an operator accepts the loss of changes.
+    /// Starts a new timeline from this state. The operation is applied to a survivor's disk while no replica
+    /// runs. It is also proposed, without lost members, when an operator accepts the loss of changes.
     RecoverCluster {
         survivor: NodeId,
         /// All other members.
@@ -362,7 +362,6 @@ impl std::str::FromStr for HostRef {
     }
 }
 
-/// A host to add.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostSpec {
     pub name: Name,
@@ -396,7 +395,6 @@ pub struct TransportChange {
     pub outside: Option<Option<IpAddr>>,
 }
 
-/// A network to create.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkSpec {
     pub name: Name,
@@ -406,7 +404,7 @@ pub struct NetworkSpec {
     /// In bytes. The default is the largest MTU that fits all transports, at most 1500. Without hosts, it is
     /// the MTU that fits Ethernet over IPv6.
     pub mtu: Option<u16>,
-    /// Absent: the planner allocates one.
+    /// If absent, the planner allocates a VNI.
     pub vni: Option<Vni>,
     pub resilience: Resilience,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -423,7 +421,7 @@ pub struct NetworkSpec {
     pub authentication: Authentication,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gateway: Option<Gateway>,
-    /// Absent: the cluster's default, if the network can share.
+    /// If absent, a network that can share tunnels gets the cluster's default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tunnels: Option<TunnelMode>,
 }
@@ -474,9 +472,9 @@ pub struct NetworkChange {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// It was done.
+    /// The command took effect.
     Applied {
-        /// [`crate::NetworkState::revision`] after it.
+        /// The state's [revision](crate::NetworkState::revision) after the command.
         revision: u64,
         effect: Effect,
     },
@@ -484,7 +482,7 @@ pub enum Reply {
     Refused(Refusal),
 }
 
-/// What a command made.
+/// What an applied command created.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Effect {

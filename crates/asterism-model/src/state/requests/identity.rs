@@ -23,10 +23,11 @@ use crate::{
     },
 };
 
-/// Leaves most epochs for later timelines.
+/// The highest timeline that an export may name. The limit leaves most epochs for later timelines.
 const MAX_TIMELINE: u64 = 1 << 20;
 
-/// Written by an export. A new cluster takes its ids from it, and the same cluster finds deleted networks.
+/// The ids of a cluster, as an export writes them. A new cluster takes its ids from here, and the same
+/// cluster uses them to find deleted networks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Identity {
@@ -34,11 +35,12 @@ pub struct Identity {
     pub timeline: u64,
     pub last_host_id: u32,
     pub last_network_id: u32,
-    /// By `pool/host`.
+    /// The ids of the hosts, by `pool/host`.
     pub hosts: BTreeMap<String, HostId>,
     pub networks: BTreeMap<Name, NetworkIdentity>,
 }
 
+/// The ids under which hosts and pools know one network.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NetworkIdentity {
@@ -47,7 +49,7 @@ pub struct NetworkIdentity {
     pub vni: Option<Vni>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub adoption: Option<AdoptionIdentity>,
-    /// The id of its shared tunnels.
+    /// The id of the trunk, if the network has shared tunnels.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trunk: Option<NetworkId>,
 }
@@ -62,7 +64,8 @@ pub struct AdoptionIdentity {
 }
 
 impl Identity {
-    /// `None` before `cluster init`.
+    /// The ids in a state, without leaving hosts and networks that are being released. `None` before
+    /// `cluster init`.
     pub fn of(state: &NetworkState) -> Option<Self> {
         let hosts = state.hosts.values().filter(|host| host.is_participant());
         let networks = state.networks.values().filter(|network| !network.is_releasing());
@@ -76,7 +79,8 @@ impl Identity {
         })
     }
 
-    /// The exported networks whose names stand for other networks in a state of the same cluster.
+    /// The exported networks whose names belong to other networks in `state`, each with its exported id.
+    /// Empty if `state` is that of another cluster.
     pub fn replaced_in(&self, state: &NetworkState) -> Vec<(&Name, NetworkId)> {
         if state.cluster().is_none_or(|cluster| cluster.id != self.cluster_id) {
             return Vec::new();

@@ -9,7 +9,7 @@ use crate::{
     state::requests::command::{HostRef, Operation},
 };
 
-/// Written `cluster`, `settings`, `pool/p1`, `host/p1/a` or `network/blue`.
+/// A part of the configuration, written `cluster`, `settings`, `pool/p1`, `host/p1/a` or `network/blue`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum Resource {

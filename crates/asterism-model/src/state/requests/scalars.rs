@@ -9,7 +9,9 @@ use serde::{
 
 use crate::state::networks::network::Vni;
 
+/// A number or a boolean that can be read from text.
 pub(crate) trait Scalar: Sized {
+    /// The valid values, for error messages.
     const EXPECTED: &str;
 
     fn read(text: &str) -> Option<Self>;
@@ -26,7 +28,7 @@ impl Scalar for u16 {
 impl Scalar for u32 {
     const EXPECTED: &str = "a whole number up to 4294967295, without unit, separators or leading zeros";
 
-    /// Some versions of YAML read `0100` as an octal number.
+    /// Refuses leading zeros, since some versions of YAML read `0100` as an octal number.
     fn read(text: &str) -> Option<Self> {
         text.parse().ok().filter(|number: &Self| number.to_string() == text)
     }
@@ -52,17 +54,20 @@ impl Scalar for bool {
     }
 }
 
+/// Reads a scalar, and null as `None`.
 pub(crate) fn optional<'de, D: Deserializer<'de>, T: Scalar>(deserializer: D) -> Result<Option<T>, D::Error> {
     let Some(text) = deserializer.deserialize_any(Text(T::EXPECTED))? else { return Ok(None) };
     let invalid = || Error::custom(format_args!("`{text}` is not valid; expected {}", T::EXPECTED));
     T::read(&text).map(Some).ok_or_else(invalid)
 }
 
+/// Reads a scalar, and refuses null.
 pub(crate) fn required<'de, D: Deserializer<'de>, T: Scalar>(deserializer: D) -> Result<T, D::Error> {
     optional(deserializer)?.ok_or_else(|| Error::invalid_type(Unexpected::Other("null"), &T::EXPECTED))
 }
 
-/// For a field that may be omitted, but not empty: an unset variable must not select a dangerous default.
+/// Reads a field that may be omitted, but not null: an unset variable in a template must not select a
+/// dangerous default.
 pub(crate) fn present<'de, D: Deserializer<'de>, T: Scalar>(deserializer: D) -> Result<Option<T>, D::Error> {
     required(deserializer).map(Some)
 }
@@ -72,7 +77,7 @@ pub(crate) fn text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String,
     Ok(Option::<String>::deserialize(deserializer)?.unwrap_or_default().trim_end_matches('\n').into())
 }
 
-/// Takes any scalar as its text, and null as none.
+/// Reads any scalar as its text, and null as `None`. The field describes the valid values.
 struct Text(&'static str);
 
 impl Visitor<'_> for Text {
@@ -98,7 +103,7 @@ impl Visitor<'_> for Text {
         Ok(Some(number.to_string()))
     }
 
-    /// YAML reads `0120` as such a number, and its text is lost.
+    /// Refuses a floating-point number. YAML reads `0120` as one, and the original text is lost.
     fn visit_f64<E: Error>(self, _: f64) -> Result<Self::Value, E> {
         Err(E::custom(format_args!("the number has a leading zero or a point; expected {}", self.0)))
     }

@@ -17,7 +17,8 @@ pub struct FirewallChange {
     pub edits: Vec<Edit>,
 }
 
-/// On a network without a firewall, an edit starts from [`Policy::default`], which only audits.
+/// One change of a firewall's policy. On a network without a firewall, an edit starts from
+/// [`Policy::default`], which only audits.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Edit {
@@ -27,16 +28,17 @@ pub enum Edit {
     Mode(FirewallMode),
     Default(Action),
     Fail(FailMode),
-    /// Turns the limits on.
+    /// Turns the limits on, or changes them.
     SetLimits(LimitsChange),
     RemoveLimits,
     Routers(BTreeSet<Selector>),
-    /// Without addresses, the VM may use any again.
+    /// Sets the only IP addresses that the VMs may use. An empty set lets them use any address again.
     Addresses {
         vm: Selector,
         addresses: BTreeSet<Prefix>,
     },
-    /// Without addresses, the VM has only that of its interface again.
+    /// Sets the further MAC addresses that the VMs may use. An empty set leaves them only the address of
+    /// their interface.
     Macs {
         vm: Selector,
         macs: BTreeSet<Mac>,
@@ -56,7 +58,7 @@ pub enum Edit {
 }
 
 impl fmt::Debug for FirewallChange {
-    /// Short enough for a log line.
+    /// Cuts the edits to a length that suits a log line.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let edits = format!("{:?}", self.edits);
         write!(f, "{} {edits:.400}", self.network)
@@ -64,7 +66,7 @@ impl fmt::Debug for FirewallChange {
 }
 
 impl FirewallChange {
-    /// The policy after all edits.
+    /// The policy after all edits, or why it is invalid. `None` stands for no firewall.
     pub(crate) fn applied_to(&self, policy: Option<&Policy>) -> Result<Option<Policy>, String> {
         let policy =
             self.edits.iter().try_fold(policy.cloned(), |it, edit| it.unwrap_or_default().edited(edit))?;
@@ -74,7 +76,7 @@ impl FirewallChange {
 }
 
 impl Edit {
-    /// Whether it has a protocol, an `ip:` selector, `macs` or `limits`, which need a feature level.
+    /// Whether the edit has a protocol, an `ip:` selector, `macs` or `limits`, which need feature level 6.
     pub(crate) fn is_extended(&self) -> bool {
         let is_ip = |selector: &Selector| matches!(selector, Selector::Ip(_));
         let is_extended = |rule: &Rule| {

@@ -1,4 +1,4 @@
-//! The limits that keep a guest's loop or flood from other VMs.
+//! The limits that protect other VMs from a guest's loop or flood.
 
 use std::{collections::BTreeSet, fmt};
 
@@ -21,7 +21,7 @@ pub struct Limits {
     pub exempt: BTreeSet<Selector>,
 }
 
-/// What it omits stays, or gets its default if the limits were off.
+/// A change of the limits. An absent field keeps its value, or gets its default if the limits were off.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct LimitsChange {
     pub max_broadcasts: Option<u32>,

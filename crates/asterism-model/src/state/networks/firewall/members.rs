@@ -1,4 +1,4 @@
-//! The VMs of a network with a firewall, and which selectors match them.
+//! The *members* of a firewall: the VMs of its network, and which selectors match them.
 //!
 //! Members are replicated, so that a leader that can't reach a host or pool still knows its VMs. Hosts
 //! recognise a VM by its MAC address. An address therefore belongs to one VM: the first that runs with it.
@@ -13,17 +13,19 @@ use crate::{
     state::networks::{guest::ObservedGuest, network::is_default},
 };
 
-/// Interfaces of VMs in one network. Further ones stay [`Admission::Unknown`].
+/// The most interfaces of VMs that one firewall records. Further ones stay [`Admission::Unknown`]. A higher
+/// limit would allow larger snapshots, since members are replicated.
 pub const MAX_MEMBERS: usize = 8192;
-/// Tags of one member, beside those that the policy names.
+/// The most tags that are recorded for one member, beside those that the policy names. Tags are replicated,
+/// so more of them would enlarge the state.
 pub const MAX_TAGS: usize = 32;
 
 /// The VM that has a MAC address.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Member {
-    /// See [`Self::id_of`].
+    /// The VM's id; see [`Self::id_of`].
     pub vm: String,
-    /// Only XCP-ng pools report names and tags.
+    /// The VM's name. Only XCP-ng pools report names and tags.
     #[serde(default, skip_serializing_if = "is_default")]
     pub name: String,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -31,53 +33,57 @@ pub struct Member {
     /// The XCP-ng pool that lists the VM.
     #[serde(default, skip_serializing_if = "is_default")]
     pub pool: Option<PoolId>,
-    /// Where it last ran, if no pool lists it.
+    /// The host on which the VM last ran, if no pool lists it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub host: Option<HostId>,
 }
 
 impl Member {
-    /// The id of the VM on a port. A port without one counts as a VM of the port's name.
+    /// The id of the VM on a port. If the hypervisor wrote none, the port's name serves as the id.
     pub fn id_of<'a>(port: &'a str, guest: &'a ObservedGuest) -> &'a str {
         if guest.vm.is_empty() { port } else { &guest.vm }
     }
 
-    /// Whether a port with this id is the member's. XCP-ng receives a migrating VM under a uuid with another
-    /// last group, which the port may keep.
+    /// Whether a port with this VM id belongs to the member. XCP-ng receives a migrating VM under a uuid with
+    /// another last group, and the port may keep that uuid.
     pub fn is(&self, id: &str) -> bool {
         let start =
             id.strip_suffix("-000000000001").filter(|_| self.pool.is_some() && id.len() == self.vm.len());
         self.vm == id || start.is_some_and(|start| self.vm.starts_with(start))
     }
 
-    /// What to call it in messages.
+    /// The VM's name for messages, or its id if it has no name.
     pub fn label(&self) -> &str {
         if self.name.is_empty() { &self.vm } else { &self.name }
     }
 }
 
-/// The members that the leader saw change. `None` removes one.
+/// The changes of firewalls' members that the leader has seen.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberReport {
     pub epoch: u64,
+    /// The changed members, by network and MAC address. `None` removes a member.
     pub networks: BTreeMap<NetworkId, BTreeMap<Mac, Option<Member>>>,
-    /// Those of the networks whose members are complete with this report.
+    /// The networks whose members are complete with this report.
     pub ready: BTreeSet<NetworkId>,
 }
 
 /// Whether a port may use its MAC address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Admission {
+    /// The address belongs to the port's VM.
     Member(Mac),
-    /// Its VM is not recorded yet, so its groups are not known.
+    /// The port's VM is not recorded yet, so its groups are not known.
     Unknown(Mac),
-    /// The address is another VM's. The port must neither send nor receive, or it had that VM's groups.
+    /// The address belongs to another VM. The port must neither send nor receive, because it would get that
+    /// VM's groups.
     Taken(Mac),
     /// The hypervisor has not written a valid address.
     NoAddress,
 }
 
 impl Firewall {
+    /// Whether the VM on this port may use its MAC address.
     pub fn admission(&self, port: &str, guest: &ObservedGuest) -> Admission {
         let Ok(mac) = guest.mac.parse() else { return Admission::NoAddress };
         match self.members.get(&mac) {
@@ -91,7 +97,8 @@ impl Firewall {
     pub fn selectors_for(&self, mac: Mac) -> Vec<Selector> {
         let mut selectors = vec![Selector::Mac(mac)];
         if let Some(Member { vm, name, tags, .. }) = self.members.get(&mac) {
-            // Who may rename a VM must not get the groups of another VM's uuid.
+            // A name that looks like a uuid is ignored. Otherwise, anyone who may rename a VM could give it
+            // the groups of another VM.
             let name = Some(name).filter(|name| name.parse::<XapiUuid>().is_err());
             selectors.extend(name.into_iter().chain([vm]).cloned().map(Selector::Vm));
             selectors.extend(tags.iter().cloned().map(Selector::Tag));

@@ -64,23 +64,26 @@ use text_form;
 /// in the list, and gets a new one when it changes.
 pub type RuleId = u32;
 
+/// The highest id of a rule. Switches keep the id in a 32-bit register, which also needs room for reserved
+/// ids and a flag.
 pub const MAX_RULE_ID: RuleId = 0x00ff_ffff;
 
-/// Its large parts are shared between copies of the state.
+/// A network's policy and the VMs that it applies to. Copies of the state share the large parts.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Firewall {
     policy: Shared<Policy>,
-    /// In the order of the rules.
+    /// The id of each rule, in the order of the rules.
     rule_ids: Shared<Vec<RuleId>>,
+    /// The id that was allocated last.
     last_rule: RuleId,
     /// The one VM that may use each MAC address.
     pub members: Shared<BTreeMap<Mac, Member>>,
-    /// A leader has recorded the members. Before that, rules that name VMs would match none.
+    /// Whether a leader has recorded the members. Until then, rules that name VMs would match none.
     pub is_ready: bool,
 }
 
 impl Firewall {
-    /// A firewall that is ready. The policy is not checked.
+    /// A firewall whose members are complete. The policy is not checked.
     pub fn new(policy: Policy, members: BTreeMap<Mac, Member>) -> Self {
         Self { members: members.into(), is_ready: true, ..Self::default() }.with_policy(policy)
     }
@@ -89,12 +92,12 @@ impl Firewall {
         &self.policy
     }
 
-    /// The rules in their order.
+    /// The rules in their order, each with its id.
     pub fn rules(&self) -> impl Iterator<Item = (RuleId, &Rule)> {
         self.rule_ids.iter().copied().zip(&self.policy.rules)
     }
 
-    /// The same members under another policy. Unchanged rules keep their ids.
+    /// A copy of the firewall with another policy. The members stay, and unchanged rules keep their ids.
     #[must_use]
     pub fn with_policy(&self, policy: Policy) -> Self {
         let known: BTreeMap<&Rule, RuleId> = self.rules().map(|(id, rule)| (rule, id)).collect();
@@ -113,7 +116,7 @@ impl Firewall {
 }
 
 impl PrivateNetwork {
-    /// The policy of its firewall, in any mode.
+    /// The policy of the network's firewall, in any mode.
     pub fn policy(&self) -> Option<&Shared<Policy>> {
         self.firewall.as_ref().map(Firewall::policy)
     }

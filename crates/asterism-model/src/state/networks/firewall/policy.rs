@@ -1,4 +1,5 @@
-//! What an operator writes, and its limits. Files, the HTTP API and the log have the same form.
+//! A firewall's policy as an operator writes it, and the limits of its size. Files, the HTTP API and the log
+//! have the same form.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,16 +13,20 @@ use serde::{Deserialize, Serialize};
 use super::{End, Limits, Mac, Prefix, Selector, Service};
 use crate::{base::name::Name, state::requests::refusal::Listing};
 
+/// The most rules in a policy. Rules become flows on the network's hosts, so a higher limit would allow
+/// larger flow tables.
 pub const MAX_RULES: usize = 2000;
-/// Groups, and different selectors in rules. Each is one bit of a register in the switch.
+/// The most groups, plus different selectors in rules. Each takes one bit of a register in the switch.
 pub const MAX_ENDS: usize = 128;
-/// The entries of all groups, routers and addresses together.
+/// The most entries of all groups, routers and addresses together. A higher limit would allow larger policies
+/// in the state, and larger flow tables.
 pub const MAX_ENTRIES: usize = 4096;
-/// The entries of `macs`. Each takes flows for each port that may use it.
+/// The most entries of `macs`. Each entry takes flows for each port that may use it.
 pub const MAX_FURTHER_MACS: usize = 256;
-/// The ports of all rules together. A range counts as its [`super::PortRange::blocks`].
+/// The most ports of all rules together. A switch matches a port by value and mask, so a range counts as its
+/// [`super::PortRange::blocks`]. A higher limit would allow larger flow tables.
 pub const MAX_PORT_BLOCKS: usize = 10_000;
-/// A policy as JSON. It must fit into one entry of the log.
+/// The largest size of a policy as JSON. A policy must fit into one entry of the log.
 pub const MAX_BYTES: usize = 512 << 10;
 
 macro_rules! choice {
@@ -124,7 +129,7 @@ pub struct Rule {
 }
 
 impl fmt::Display for Rule {
-    /// Without its name.
+    /// Writes the rule without its name.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} from {} to {}", self.action, self.from, self.to)?;
         self.ports.iter().try_for_each(|service| write!(f, " {service}"))
@@ -142,7 +147,8 @@ impl Policy {
         self.rules.iter().flat_map(|rule| [&rule.from, &rule.to]).filter(|end| **end != End::Any).collect()
     }
 
-    /// What an end consists of; nothing for `any`.
+    /// The selectors that a rule's `from` or `to` stands for: a group's entries, one selector, or none for
+    /// `any`.
     pub fn selectors_of<'a>(&'a self, end: &'a End) -> impl Iterator<Item = &'a Selector> {
         let (group, single) = match end {
             End::Any => (None, None),
@@ -164,6 +170,8 @@ impl Policy {
             .collect()
     }
 
+    /// Checks the whole policy.
+    ///
     /// # Errors
     /// Names the first part that is invalid or exceeds a limit.
     pub fn check(&self) -> Result<(), String> {
@@ -255,7 +263,7 @@ impl Policy {
     }
 }
 
-/// Says that something does not exist, and what does.
+/// Words the error for an unknown name, and lists the names that exist.
 pub(super) fn unknown<T: fmt::Display>(
     kind: &str,
     name: &dyn fmt::Display,

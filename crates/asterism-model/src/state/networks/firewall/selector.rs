@@ -9,13 +9,15 @@ use std::{
 use super::text_form;
 use crate::{base::name::Name, state::requests::scalars::Scalar as _};
 
-/// The longest name or tag of a VM that a selector can have, in bytes. Longer ones are cut in pictures.
+/// The longest name or tag of a VM that a selector can have, in bytes. Longer ones are cut in pictures. Names
+/// and tags of members are replicated, so a higher limit would allow a larger state.
 pub const MAX_LABEL: usize = 200;
 
+/// The valid forms of a selector, for error messages.
 const SELECTORS: &str =
     "vm:NAME, tag:TAG, mac:ADDRESS, ip:PREFIX, an IP address, or a prefix such as 10.9.0.0/16";
 
-/// The MAC address of an interface.
+/// A MAC address.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Mac(pub [u8; 6]);
 
@@ -24,12 +26,12 @@ impl Mac {
         self.0.iter().fold(0, |bits, byte| (bits << 8) | u64::from(*byte))
     }
 
-    /// Also true for the broadcast address.
+    /// Whether this is a multicast address, or the broadcast address.
     pub fn is_multicast(self) -> bool {
         self.0[0] & 1 == 1
     }
 
-    /// Takes the lower 48 bits.
+    /// Makes an address from the lower 48 bits.
     pub fn from_bits(bits: u64) -> Self {
         let [_, _, bytes @ ..] = bits.to_be_bytes();
         Self(bytes)
@@ -65,7 +67,7 @@ pub struct Prefix {
 }
 
 impl Prefix {
-    /// The prefix around an address; `None` if the address has fewer bits.
+    /// The prefix of this length that contains the address; `None` if the address has fewer bits.
     pub fn new(address: IpAddr, length: u8) -> Option<Self> {
         let host_bits = u32::from(Self::from(address).length.checked_sub(length)?);
         let address = match address {
@@ -83,7 +85,7 @@ impl Prefix {
         self.length
     }
 
-    /// Whether it has only multicast groups.
+    /// Whether all addresses of the prefix are multicast groups.
     pub fn is_multicast(self) -> bool {
         self.address.is_multicast() && self.length >= if self.address.is_ipv4() { 4 } else { 8 }
     }
@@ -132,20 +134,22 @@ impl fmt::Display for Prefix {
     }
 }
 
-/// Some VMs or addresses.
+/// A choice of VMs or addresses, such as `tag:web` or `10.9.0.0/16`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Selector {
     /// All VMs of this name, or the one with this id.
     Vm(String),
     Tag(String),
     Mac(Mac),
-    /// Multicast groups, what is behind routers and gateways, and VMs by their declared addresses.
+    /// A bare prefix. It matches multicast groups, machines behind routers and gateways, and VMs by their
+    /// declared addresses.
     Prefix(Prefix),
-    /// Any packet with such an address, whoever has chosen it.
+    /// `ip:PREFIX`. It matches any packet with such an address, whoever has chosen the address.
     Ip(Prefix),
 }
 
 impl Selector {
+    /// Whether the selector chooses VMs, and not IP addresses.
     pub fn names_vms(&self) -> bool {
         !matches!(self, Self::Prefix(_) | Self::Ip(_))
     }
@@ -189,7 +193,7 @@ impl fmt::Display for Selector {
     }
 }
 
-/// The `from` or `to` of a rule.
+/// The source or the destination of a rule: its `from` or its `to`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum End {
     Any,

@@ -5,7 +5,7 @@ use std::{fmt, str::FromStr};
 use super::text_form;
 use crate::state::requests::scalars::Scalar as _;
 
-/// Ports of the side that accepts a connection, both ends included.
+/// A range of ports on the side that accepts a connection. `first` and `last` are included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PortRange {
     pub first: u16,
@@ -37,7 +37,7 @@ impl PortRange {
     }
 }
 
-/// The same for IPv4 and IPv6.
+/// The protocol and ports that a rule matches, in IPv4 and IPv6 alike.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Service {
     Any,
@@ -48,12 +48,14 @@ pub enum Service {
     Protocol(u8),
 }
 
+/// The IP protocols that a rule can give by name instead of `proto/NUMBER`.
 const PROTOCOLS: [(&str, u8); 5] = [("gre", 47), ("esp", 50), ("ospf", 89), ("vrrp", 112), ("sctp", 132)];
-/// ICMP, TCP and UDP have their own words, IGMP needs no rule, and switches skip IPv6's extension headers.
+/// The numbers that `proto/NUMBER` refuses. ICMP, TCP and UDP have their own words, IGMP needs no rule, and
+/// switches skip IPv6's extension headers.
 const RESERVED_PROTOCOLS: [u8; 9] = [0, 1, 2, 6, 17, 43, 44, 58, 60];
 
 impl Service {
-    /// Whether it matches all that the other one matches.
+    /// Whether this service matches all traffic that `other` matches.
     pub fn contains(self, other: Self) -> bool {
         match (self, other) {
             (Self::Tcp(outer), Self::Tcp(inner)) | (Self::Udp(outer), Self::Udp(inner)) => {

@@ -6,7 +6,7 @@ use super::{Refusal, and_ipsec};
 use crate::state::networks::encryption::EncryptionObstacle;
 
 impl Refusal {
-    /// The text that the replicated state stores. It is the same in all versions.
+    /// The text that the replicated state stores for the refusal. The text is the same in all versions.
     #[allow(clippy::wildcard_enum_match_arm)] // new refusals have one wording
     pub fn audit_text(&self) -> String {
         match self {

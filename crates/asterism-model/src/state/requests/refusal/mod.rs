@@ -25,7 +25,7 @@ use crate::{
     },
 };
 
-/// A named refusal; nothing was changed.
+/// The reason why the state refused a command. Nothing was changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[serde(rename_all = "snake_case")]
 pub enum Refusal {
@@ -314,11 +314,11 @@ impl Refusal {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Listing<T> {
     pub shown: Box<[T]>,
-    /// How many are not shown.
+    /// How many further names are not shown.
     pub more: usize,
 }
 
-/// This many names fit on one line of a terminal.
+/// How many names a list shows. This many fit on one line of a terminal.
 const SHOWN: usize = 8;
 
 impl<T> Listing<T> {
@@ -357,7 +357,7 @@ fn or_update(host: &HostRef, can_be_updated: bool) -> String {
     }
 }
 
-/// What would have been valid.
+/// Words the names that would have been valid.
 fn choices<T: fmt::Display>(known: &Listing<T>, what: &str) -> String {
     if known.is_empty() { format!("there are no {what}") } else { format!("{what}: {known}") }
 }

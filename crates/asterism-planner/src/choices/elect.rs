@@ -1,8 +1,35 @@
 //! Decides which hosts may be center or standby, which have failed, and which candidate is the best.
 //!
-//! Roles are sticky: [`crate::succession`] replaces a host only if it has failed, or if an operator wants
-//! another one. The best candidate is the center of the fewest stars, then the standby of the fewest, then
-//! the one with the lowest id. Hosts without a gateway's VLAN, with bad paths, or without bonds come last.
+//! For example, a pool has the healthy hosts `d`, `e` and `f`, with ids in this order. Its networks have dual
+//! resilience and no preferred host.
+//!
+//! 1. Network `n1` is created. No host has a role, so the lowest id wins: `d` becomes center, `e` standby.
+//! 2. Network `n2` is created. `f` has no role, and becomes center. `e` becomes standby, because it is the
+//!    center of fewer stars than `d`.
+//! 3. `d` loses its power, and is declared dead. The standby `e` becomes the center of `n1` without an
+//!    election, since the bonds already use it. `f` is the only candidate for standby.
+//! 4. `d` returns. It stays a leaf, although it has the fewest roles.
+//!
+//! ```text
+//!  after step   n1: center  standby   n2: center  standby
+//!      1            d       e
+//!      2            d       e             f       e
+//!    3 and 4        e       f             f       e
+//! ```
+//!
+//! Roles are sticky: [`crate::succession`] replaces a host only if it has failed, is sick or lacks a
+//! gateway's VLAN, or if an operator wants another one.
+//!
+//! Only a host that passes [`Election::eligibility`] is a candidate. The first criterion that differs decides
+//! between two candidates:
+//!
+//! 1. It lacks fewer VLANs of the network's gateways.
+//! 2. Test packets show it to be healthier.
+//! 3. Probes give better proof that it reaches those VLANs.
+//! 4. When a mesh becomes stars: it has direct paths to more hosts.
+//! 5. It supports bonds.
+//! 6. It is the center of fewer stars, then the standby of fewer.
+//! 7. It has the lower id.
 
 use std::collections::BTreeMap;
 
@@ -27,16 +54,46 @@ pub struct Load {
     pools: BTreeMap<PoolId, usize>,
 }
 
-/// The number of one host's roles.
+/// How many roles one host has, over all networks. In a comparison, `centers` counts first.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Roles {
-    /// Stars whose center it is.
+    /// The number of stars whose center the host is.
     pub centers: usize,
-    /// Stars whose standby it is.
+    /// The number of stars whose standby the host is.
     pub standbys: usize,
 }
 
+/// Orders equally fit hosts for a role; lower is better. A host with bonds comes first, since only it can
+/// fail over by itself; then the roles are spread over the hosts, and the id makes the choice repeatable.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LoadScore {
+    lacks_bonds: bool,
+    roles: Roles,
+    host: HostId,
+}
+
+/// How well a host would serve a network; lower is better. A VLAN that the host is known to lack counts most,
+/// since its gateway would be down; measured loss comes next, and mere lack of proof last.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Fitness {
+    missing_vlans: usize,
+    health: Health,
+    /// The proof of each VLAN that the host has, the best first.
+    vlan_proofs: Vec<Proof>,
+}
+
+/// Orders the candidates of an election; the lowest wins. Whether a host would carry the traffic well counts
+/// before an even spread of roles.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct CandidateOrder<F> {
+    /// The result of [`Election::fitness`].
+    fitness: F,
+    penalty: usize,
+    load: LoadScore,
+}
+
 impl Load {
+    /// Counts the roles in all topologies of the state.
     pub fn of(state: &NetworkState) -> Self {
         let mut load = Self::default();
         for topology in state.topologies().values() {
@@ -82,13 +139,14 @@ impl Load {
         }
     }
 
+    /// The number of networks whose pool-center this pool is.
     pub fn pool(&self, pool: PoolId) -> usize {
         self.pools.get(&pool).copied().unwrap_or(0)
     }
 
-    /// Lower is better.
-    pub fn score(&self, host: &Host) -> (bool, Roles, HostId) {
-        (host.uplinks == Uplinks::One, self.host(host.id), host.id)
+    /// The key by which equally fit hosts are ordered. Lower is better.
+    pub fn score(&self, host: &Host) -> LoadScore {
+        LoadScore { lacks_bonds: host.uplinks == Uplinks::One, roles: self.host(host.id), host: host.id }
     }
 }
 
@@ -96,7 +154,7 @@ impl Load {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
     pub cause: Cause,
-    /// The evidence for it.
+    /// What showed the failure, as text for operators.
     pub evidence: Option<String>,
 }
 
@@ -105,6 +163,7 @@ pub struct Failure {
 pub struct Election<'a> {
     pub state: &'a NetworkState,
     pub network: NetworkId,
+    /// The pool in which the network has its gateway, if it has one.
     pub gateway_pool: Option<PoolId>,
     pub evidence: &'a Evidence,
     pub verdicts: &'a Verdicts,
@@ -129,6 +188,7 @@ impl Election<'_> {
         }
     }
 
+    /// What test packets show about a host in this network. A host that was not measured is well.
     pub fn health(&self, host: HostId) -> Health {
         let (state, measured) = (self.state, &self.evidence.measured);
         let health =
@@ -136,13 +196,14 @@ impl Election<'_> {
         measured.hosts.get(&host).and_then(|_| health()).unwrap_or(Health::Well)
     }
 
-    /// What counts before the number of roles. Lower is better.
+    /// The key for the criteria that count before a host's roles: missing VLANs, health, and the proof of its
+    /// VLANs. Lower is better.
     pub fn fitness(&self, host: &Host) -> impl Ord + use<> {
         let vlans = self.vlans(host);
-        let lacking = vlans.values().filter(|found| found.is_err()).count();
-        let mut proofs = Vec::from_iter(vlans.into_values().flatten());
-        proofs.sort_unstable();
-        (lacking, self.health(host.id), proofs)
+        let missing_vlans = vlans.values().filter(|found| found.is_err()).count();
+        let mut vlan_proofs = Vec::from_iter(vlans.into_values().flatten());
+        vlan_proofs.sort_unstable();
+        Fitness { missing_vlans, health: self.health(host.id), vlan_proofs }
     }
 
     /// Why the host can't have the network's bridge.
@@ -151,12 +212,13 @@ impl Election<'_> {
         seen.blocked_networks.get(&self.network).map(String::as_str)
     }
 
-    /// Why a host of the gateway's pool lacks a VLAN, if it shows that.
+    /// Why a host of the gateway's pool lacks a VLAN. `None` if it is not known to lack one.
     pub fn vlan_obstacle(&self, host: &Host) -> Option<Obstacle> {
         self.vlans(host).into_values().find_map(Result::err)
     }
 
-    /// What a host of the gateways' pool shows of each VLAN, by network. A silent one has no proof.
+    /// For each gateway, by network: how well the host is proven to reach the VLAN, or why it can't. A host
+    /// that does not answer has no proof. Empty for a host outside the gateways' pool.
     pub fn vlans(&self, host: &Host) -> BTreeMap<NetworkId, Result<Proof, Obstacle>> {
         if self.gateway_pool != Some(host.pool) {
             return BTreeMap::new();
@@ -180,7 +242,8 @@ impl Election<'_> {
         }
     }
 
-    /// Whether a preferred host has been available long enough to replace a working one.
+    /// Whether a preferred host that is available since `since` has waited out the fail-back delay, and may
+    /// replace a working center.
     pub fn is_back(&self, since: Tick) -> bool {
         self.now >= since + self.timeouts.fail_back
     }
@@ -192,12 +255,13 @@ impl Election<'_> {
         Some((preferred, self.eligibility(host).ok()?))
     }
 
-    /// The best candidate, without `except`.
+    /// The best candidate among `hosts` other than `except`. `None` if none may be elected.
     pub fn best(&self, hosts: &[&Host], except: Option<HostId>) -> Option<HostId> {
         self.best_by(hosts, except, |_| 0)
     }
 
-    /// The same, among the candidates with the lowest `penalty`.
+    /// Like [`Self::best`], but a lower `penalty` wins among equally [fit](Self::fitness) candidates,
+    /// whatever their roles.
     pub fn best_by(
         &self,
         hosts: &[&Host],
@@ -205,7 +269,11 @@ impl Election<'_> {
         penalty: impl Fn(HostId) -> usize,
     ) -> Option<HostId> {
         let able = hosts.iter().filter(|host| Some(host.id) != except && self.eligibility(host).is_ok());
-        able.min_by_key(|host| (self.fitness(host), penalty(host.id), self.load.score(host)))
-            .map(|host| host.id)
+        let best = able.min_by_key(|host| CandidateOrder {
+            fitness: self.fitness(host),
+            penalty: penalty(host.id),
+            load: self.load.score(host),
+        });
+        best.map(|host| host.id)
     }
 }

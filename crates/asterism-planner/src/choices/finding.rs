@@ -23,29 +23,20 @@ pub enum Finding {
     NoVni { network: NetworkId },
 }
 
-/// What is moving.
+/// The planned change that a [`Finding::Waiting`] is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Motion {
-    Center {
-        pool: PoolId,
-        to: HostId,
-    },
-    Standby {
-        pool: PoolId,
-        from: HostId,
-        to: Option<HostId>,
-    },
-    PoolCenter {
-        to: PoolId,
-    },
+    /// A pool gets another star-center.
+    Center { pool: PoolId, to: HostId },
+    /// A pool's standby is replaced. `to` is `None` if the pool keeps no standby, and equals `from` while a
+    /// former center gets its downlinks back as standby.
+    Standby { pool: PoolId, from: HostId, to: Option<HostId> },
+    /// The network gets another pool-center.
+    PoolCenter { to: PoolId },
     /// A conversion, until traffic uses the new shape.
-    Shape {
-        to: Shape,
-    },
-    /// The rest of a conversion.
-    Vni {
-        to: Vni,
-    },
+    Shape { to: Shape },
+    /// The end of a conversion: the tunnels return from the temporary VNI to the network's own.
+    Vni { to: Vni },
     /// The tunnels get or lose the directed keys of a gateway.
     Keys,
 }
@@ -53,19 +44,20 @@ pub enum Motion {
 /// What a move waits for. A move is never forced.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Wait {
-    /// These tunnels must be up at both ends.
+    /// The tunnels between `host` and `peers` must be up at both ends.
     Tunnels { host: HostId, peers: Vec<HostId> },
-    /// These hosts need an uplink that does not go through the host.
+    /// `peers` need a working uplink that does not lead to `host`.
     OtherWay { host: HostId, peers: Vec<HostId> },
-    /// These hosts must stop sending through the host.
+    /// `peers` must stop sending through `host`, which is drained.
     Leaving { host: HostId, peers: Vec<HostId> },
-    /// The host must be told to drain its traffic, but does not answer.
+    /// The next step must be written to `host`, which does not answer.
     Answer { host: HostId },
-    /// The new holder is currently not available.
+    /// `host` should take over a role, but may not be elected at present.
     Able { host: HostId, why: String },
-    /// Test packets must show whether the paths of the new holder work.
+    /// Test packets must show whether the paths of `host`, the successor, work.
     TestPackets { host: HostId },
-    /// The last change must be applied, in particular on these hosts.
+    /// The previous step must take effect. `hosts` have not applied it yet; if there are none, only the
+    /// settling time must pass, in which switches correct their learned addresses.
     Settling { hosts: Vec<HostId> },
     /// Another host of the network is being drained. Only one at a time, so that a host and one below it
     /// never change uplinks together.
@@ -118,16 +110,16 @@ impl Finding {
 
     /// The finding as text, with names as operators write them.
     pub fn describe<'a>(&'a self, state: &'a NetworkState) -> impl fmt::Display + 'a {
-        Described { finding: self, state }
+        FindingText { finding: self, state }
     }
 }
 
-struct Described<'a> {
+struct FindingText<'a> {
     finding: &'a Finding,
     state: &'a NetworkState,
 }
 
-impl fmt::Display for Described<'_> {
+impl fmt::Display for FindingText<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.finding {
             Finding::NoAbleHost { pool, hosts, .. } => {
@@ -162,7 +154,7 @@ impl fmt::Display for Described<'_> {
     }
 }
 
-impl Described<'_> {
+impl FindingText<'_> {
     fn motion(&self, motion: &Motion) -> String {
         let host = |host: HostId| self.state.host_label(host);
         let pool = |pool: PoolId| self.state.pool_label(pool);
@@ -211,11 +203,13 @@ impl Described<'_> {
         }
     }
 
-    /// As many names as fit on one line.
+    /// The names of the first hosts, and the number of the others.
     fn list(&self, hosts: &[HostId]) -> String {
-        const SHOWN: usize = 5;
-        let shown: Vec<String> = hosts.iter().take(SHOWN).map(|host| self.state.host_label(*host)).collect();
-        match hosts.len().saturating_sub(SHOWN) {
+        /// About as many names as fit on one line.
+        const MAX_NAMED_HOSTS: usize = 5;
+        let shown: Vec<String> =
+            hosts.iter().take(MAX_NAMED_HOSTS).map(|host| self.state.host_label(*host)).collect();
+        match hosts.len().saturating_sub(MAX_NAMED_HOSTS) {
             0 => shown.join(", "),
             more => format!("{} and {more} more", shown.join(", ")),
         }

@@ -4,15 +4,16 @@ use std::collections::BTreeSet;
 
 use asterism_model::{NetworkId, Vni};
 
-/// The first VNI if other software chooses its keys in flows (OVN, Neutron, Antrea). All of it counts from 1.
-/// With VXLAN, OVN puts the port's number into the upper half of the key; that also counts from 1, and
-/// multicast groups use the numbers above.
+/// The first VNI for new networks if other software chooses its keys in flows (OVN, Neutron, Antrea), so that
+/// the keys in use are unknown. Such software counts from 1, and this number is far above. With VXLAN, OVN
+/// puts the port's number into the upper half of the key; that also counts from 1, and multicast groups use
+/// the numbers above.
 pub const BESIDE_FLOWS: u32 = 0x70_0000;
 
 /// The first temporary VNI of networks that have become a mesh.
 pub const TEMPORARY_MESH: u32 = 0xa0_0000;
-/// The same for stars. The ranges differ because a host may miss the end of one conversion and the start of
-/// the next.
+/// The first temporary VNI of networks that have become stars. The range differs from [`TEMPORARY_MESH`]
+/// because a host may miss the end of one conversion and the start of the next.
 pub const TEMPORARY_STARS: u32 = 0xd0_0000;
 /// The first [directed keys](asterism_model::DirectedKeys), up and down. No key is ever used in both
 /// directions.

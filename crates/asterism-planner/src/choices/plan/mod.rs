@@ -1,4 +1,8 @@
 //! Plans changes of the choices from the replicated state and the leader's evidence.
+//!
+//! [`plan()`] judges the hosts once, and then takes the networks one by one. For each it runs rounds of
+//! [steps](crate::succession) on a copy of the topology, until a round changes nothing. Later networks see
+//! the roles and VNIs that earlier ones got in the same plan.
 
 use std::{
     borrow::Cow,
@@ -24,9 +28,9 @@ use crate::{
     layout::participants::Participants,
 };
 
-/// The most steps of one network in a plan. Moving a star takes seven steps, and moving the network's
-/// pool-center five more. This is enough for all stars one after the other, and it ends a plan that would
-/// never end.
+/// The most rounds of steps for one network in a plan. Moving a star takes seven steps, and moving the
+/// network's pool-center five more. This is enough for all stars one after the other, and it ends a plan that
+/// would never end.
 const MAX_ROUNDS: usize = 64;
 
 /// The planned changes, and what the planner waits for.
@@ -34,7 +38,7 @@ const MAX_ROUNDS: usize = 64;
 pub struct Plan {
     /// The revision of the state that the plan is based on.
     pub based_on: u64,
-    /// Only networks whose choices change.
+    /// The new choices of each network whose choices change.
     pub changes: BTreeMap<NetworkId, TopologyPlan>,
     /// Networks whose centers will be read from their tunnels when more hosts have answered.
     pub inheriting: BTreeSet<NetworkId>,
@@ -51,14 +55,17 @@ pub fn plan(state: &NetworkState, evidence: &Evidence, timeouts: &HealthTimeouts
     Planner::new(state, evidence, timeouts, now).run()
 }
 
+/// The working state of one call of [`plan()`].
 struct Planner<'a> {
     state: &'a NetworkState,
     evidence: &'a Evidence,
     verdicts: Verdicts,
     timeouts: &'a HealthTimeouts,
     now: Tick,
+    /// The roles of hosts and pools, including those given in this plan.
     load: Load,
-    vnis: BTreeSet<Vni>,
+    /// The VNIs that networks have or request, and the keys of other software's tunnels.
+    taken_vnis: BTreeSet<Vni>,
     /// The first VNI for new networks.
     first_vni: u32,
     members: Participants<'a>,
@@ -84,7 +91,7 @@ impl<'a> Planner<'a> {
             timeouts,
             now,
             load: Load::of(state),
-            vnis: allocated.chain(requested).chain(foreign.flatten()).collect(),
+            taken_vnis: allocated.chain(requested).chain(foreign.flatten()).collect(),
             first_vni,
             members: Participants::of(state),
             plan: Plan {
@@ -110,7 +117,7 @@ impl<'a> Planner<'a> {
         self.plan
     }
 
-    /// `None` if the choices stay as they are.
+    /// The network's choices after all steps that are possible now. `None` if nothing was touched.
     fn plan_network(&mut self, network: &PrivateNetwork, before: Option<&Topology>) -> Option<TopologyPlan> {
         let Some(vni) = self.choose_vni(network, before) else {
             self.plan.findings.push(Finding::NoVni { network: network.id });
@@ -149,19 +156,20 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// One step of a conversion, of each star, and then of the pool-center.
-    fn round(&mut self, network: &PrivateNetwork, topology: &mut Cow<'_, Topology>) -> Round {
-        let mut round = Round::default();
-        let step = self.succession(network, topology).step_conversion(&self.vnis);
-        if let Some(converted) = round.take(step) {
+    /// Takes one step for each choice: the shape, the directed keys, the probers, each star, and then the
+    /// pool-center.
+    fn round(&mut self, network: &PrivateNetwork, topology: &mut Cow<'_, Topology>) -> RoundResult {
+        let mut round = RoundResult::default();
+        let step = self.succession(network, topology).step_conversion(&self.taken_vnis);
+        if let Some(converted) = round.record(step) {
             round.has_changed = true;
             self.convert(topology.to_mut(), converted);
         }
-        let directed = round.take(self.succession(network, topology).step_keys(&self.vnis));
+        let directed = round.record(self.succession(network, topology).step_keys(&self.taken_vnis));
         if directed != topology.directed {
             round.has_changed = true;
             topology.to_mut().directed = directed;
-            self.vnis.extend(topology.vnis());
+            self.taken_vnis.extend(topology.vnis());
         }
         let probers = self.succession(network, topology).probers();
         if probers != topology.probers {
@@ -174,7 +182,7 @@ impl<'a> Planner<'a> {
         for pool in network.pools.keys() {
             let nearby = self.members.of_star(network, *pool);
             let step = Succession { nearby, ..self.succession(network, topology) }.step_star(*pool);
-            let star = round.take(step);
+            let star = round.record(step);
             if star.as_ref() != topology.stars.get(pool) {
                 round.has_changed = true;
                 self.load.move_star(topology.stars.get(pool), star.as_ref());
@@ -185,21 +193,22 @@ impl<'a> Planner<'a> {
             }
         }
         let step = self.succession(network, topology).step_pool_center();
-        let middle = round.take(step);
-        if middle.center != topology.pool_center || middle.next != topology.next_pool {
+        let pool_centers = round.record(step);
+        if pool_centers.center != topology.pool_center || pool_centers.next != topology.next_pool {
             round.has_changed = true;
             let holder = |choice: &asterism_model::Choice<_>| choice.holder;
             let from = topology.pool_center.as_ref().map(holder);
-            self.load.move_pool(from, middle.center.as_ref().map(holder));
-            topology.to_mut().pool_center = middle.center;
-            topology.to_mut().next_pool = middle.next;
+            self.load.move_pool(from, pool_centers.center.as_ref().map(holder));
+            topology.to_mut().pool_center = pool_centers.center;
+            topology.to_mut().next_pool = pool_centers.next;
         }
         round
     }
 
+    /// Applies a step of a conversion. A mesh has no centers, so their roles end.
     fn convert(&mut self, topology: &mut Topology, Converted { wiring, temporary_vni }: Converted) {
         (topology.wiring, topology.temporary_vni) = (wiring, temporary_vni);
-        self.vnis.extend(temporary_vni);
+        self.taken_vnis.extend(temporary_vni);
         if topology.is_mesh() {
             for star in std::mem::take(&mut topology.stars).values() {
                 self.load.move_star(Some(star), None);
@@ -212,9 +221,9 @@ impl<'a> Planner<'a> {
     fn choose_vni(&mut self, network: &PrivateNetwork, before: Option<&Topology>) -> Option<Vni> {
         let fixed = before.map(|topology| topology.vni).or(network.requested_vni);
         let vni = fixed.or_else(|| {
-            vni::allocate(network.vni_number.unwrap_or(network.id), self.first_vni, &self.vnis)
+            vni::allocate(network.vni_number.unwrap_or(network.id), self.first_vni, &self.taken_vnis)
         })?;
-        self.vnis.insert(vni);
+        self.taken_vnis.insert(vni);
         Some(vni)
     }
 
@@ -236,14 +245,15 @@ impl<'a> Planner<'a> {
 
 /// The result of one round of steps.
 #[derive(Default)]
-struct Round {
+struct RoundResult {
     has_changed: bool,
     findings: Vec<Finding>,
     look_again: Option<Tick>,
 }
 
-impl Round {
-    fn take<T>(&mut self, step: Step<T>) -> T {
+impl RoundResult {
+    /// Keeps a step's findings and its time to look again, and returns its choice.
+    fn record<T>(&mut self, step: Step<T>) -> T {
         self.findings.extend(step.findings);
         self.look_again = self.look_again.into_iter().chain(step.look_again).min();
         step.choice

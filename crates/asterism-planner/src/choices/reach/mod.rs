@@ -2,7 +2,8 @@
 //!
 //! The leader asks controllers to try new connections. [`Survey`] chooses among the targets that the leader
 //! has, to warn about a controller before it leads. [`Handover`] begins with those that the leader lacks, to
-//! find a better leader.
+//! find a better leader. [`MissedCalls`] covers the other direction: bridges that can't connect to the
+//! leader.
 
 mod calls;
 mod handover;
@@ -18,16 +19,18 @@ pub use self::{
     survey::Survey,
 };
 
-/// Something that a leader needs.
+/// Something that a controller must reach or read in order to lead.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Target {
+    /// A host's OVSDB.
     Host(HostId),
+    /// A pool's XAPI.
     Xapi(PoolId),
     /// The secret of encrypted networks, which needs the cluster key.
     TunnelSecret,
 }
 
-/// What one controller has just found.
+/// The outcome of one controller's checks: success or an error message for each target.
 pub type Results = BTreeMap<Target, Result<(), String>>;
 
 /// All targets, in an order whose beginning represents the whole: one host of each pool, the XAPIs, a second

@@ -43,22 +43,28 @@ impl Succession<'_> {
                 };
             };
             let motion = Motion::Shape { to: self.network.shape };
-            self.unless(wait, motion, Converted { wiring, temporary_vni: Some(temporary) })
+            self.convert_unless_waiting(wait, motion, Converted { wiring, temporary_vni: Some(temporary) })
         };
         match (wiring, self.network.shape == Shape::Mesh) {
             (Wiring::Stars, true) => Step::to(Some(Converted { wiring: Wiring::Probing, temporary_vni })),
             (Wiring::Probing, false) => Step::to(Some(Converted { wiring: Wiring::Stars, temporary_vni })),
             (Wiring::Probing, true) => {
-                let wait = self.silent_host().or_else(|| self.missing_path()).or_else(|| self.settling());
+                let wait = self
+                    .wait_for_silent_host()
+                    .or_else(|| self.wait_for_direct_paths())
+                    .or_else(|| self.wait_for_settling());
                 switch(Wiring::Mesh, vni::TEMPORARY_MESH, wait)
             }
             (Wiring::Mesh, false) => {
-                let wait = self.silent_host().or_else(|| self.missing_center()).or_else(|| self.settling());
+                let wait = self
+                    .wait_for_silent_host()
+                    .or_else(|| self.wait_for_centers())
+                    .or_else(|| self.wait_for_settling());
                 switch(Wiring::Stars, vni::TEMPORARY_STARS, wait)
             }
             (Wiring::Stars, false) | (Wiring::Mesh, true) if temporary_vni.is_some() => {
-                let wait = self.unconverted().or_else(|| self.settling());
-                self.unless(
+                let wait = self.wait_for_converted_hosts().or_else(|| self.wait_for_settling());
+                self.convert_unless_waiting(
                     wait,
                     Motion::Vni { to: self.topology.vni },
                     Converted { wiring, temporary_vni: None },
@@ -83,7 +89,13 @@ impl Succession<'_> {
         self.live_hosts().filter(|peer| *peer != host && !tunnel_states.lives(host, *peer)).count()
     }
 
-    fn unless(&self, wait: Option<Wait>, motion: Motion, next: Converted) -> Step<Option<Converted>> {
+    /// The step to `next`, or no change and a finding if there is something to wait for.
+    fn convert_unless_waiting(
+        &self,
+        wait: Option<Wait>,
+        motion: Motion,
+        next: Converted,
+    ) -> Step<Option<Converted>> {
         let Some(wait) = wait else { return Step::to(Some(next)) };
         Step { choice: None, findings: vec![self.waiting(motion, wait)], look_again: self.settles_at() }
     }
@@ -96,33 +108,33 @@ impl Succession<'_> {
         self.all_hosts().filter(|host| self.election.failure(*host).is_none())
     }
 
-    /// A live host that can't be changed would be cut off.
-    pub(super) fn silent_host(&self) -> Option<Wait> {
+    /// Waits for a live host that does not answer. It can't be changed, so new keys would cut it off.
+    pub(super) fn wait_for_silent_host(&self) -> Option<Wait> {
         self.live_hosts()
             .find(|host| !self.election.evidence.answers(*host))
             .map(|host| Wait::Answer { host })
     }
 
-    /// Two hosts without a direct path would lose contact in a mesh.
-    fn missing_path(&self) -> Option<Wait> {
+    /// Waits for two live hosts that have no direct path. They would lose contact in a mesh.
+    fn wait_for_direct_paths(&self) -> Option<Wait> {
         let (tunnel_states, hosts) = (self.tunnel_states(self.topology), Vec::from_iter(self.live_hosts()));
-        hosts.iter().copied().enumerate().find_map(|(place, host)| {
-            let others = hosts[place + 1..].iter().copied();
+        hosts.iter().copied().enumerate().find_map(|(index, host)| {
+            let others = hosts[index + 1..].iter().copied();
             let peers: Vec<HostId> = others.filter(|peer| !tunnel_states.lives(host, *peer)).collect();
             (!peers.is_empty()).then_some(Wait::Tunnels { host, peers })
         })
     }
 
-    /// The live hosts of a pool without a center would be cut off in stars.
-    fn missing_center(&self) -> Option<Wait> {
+    /// Waits for a pool that can't elect a center. Its live hosts would be cut off in stars.
+    fn wait_for_centers(&self) -> Option<Wait> {
         let pools = self.network.pools.keys().map(|pool| self.members.of_star(self.network, *pool));
         let mut hosts = pools.filter(|hosts| self.election.best(hosts, None).is_none()).flatten();
         let host = hosts.find(|host| self.election.failure(host.id).is_none())?;
         Some(Wait::Able { host: host.id, why: self.election.eligibility(host).err()? })
     }
 
-    /// Hosts whose switches may still have the old shape.
-    fn unconverted(&self) -> Option<Wait> {
+    /// Waits for hosts whose switches may still have the old shape.
+    fn wait_for_converted_hosts(&self) -> Option<Wait> {
         let (evidence, network, key) = (self.election.evidence, self.network.id, self.topology.key());
         if let Some(host) = self.all_hosts().find(|host| !evidence.answers(*host)) {
             return Some(Wait::Answer { host });

@@ -68,7 +68,7 @@ impl TunnelStates<'_> {
     }
 }
 
-/// `None` if there is no time, or one is unknown.
+/// The latest of the times. `None` if there are none, or one is unknown.
 pub(super) fn latest(times: impl Iterator<Item = Option<Tick>>) -> Option<Tick> {
     times.collect::<Option<Vec<Tick>>>()?.into_iter().max()
 }

@@ -1,6 +1,7 @@
 //! What a gateway adds to the choices: directed keys, and a root and a standby that have its VLAN.
 //!
-//! Gateways on shared tunnels have one root. It gives up no working gateway to gain others.
+//! Gateways on shared tunnels have one root. A move of that root never gives up a working gateway to gain
+//! others.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +26,7 @@ impl Succession<'_> {
         }
         let known = self.members.state().topologies().get(&network);
         let is_in_use = !self.topology.is_mesh() && known.is_some_and(|known| known.root().is_some());
-        if let Some(wait) = self.silent_host().filter(|_| is_in_use) {
+        if let Some(wait) = self.wait_for_silent_host().filter(|_| is_in_use) {
             return Step { findings: vec![self.waiting(Motion::Keys, wait)], ..Step::to(current) };
         }
         match vni::DIRECTED.map(|first| vni::allocate(network, first, taken)) {
@@ -40,18 +41,19 @@ impl Succession<'_> {
         self.election.gateway_pool.or(self.network.preferred_pool)
     }
 
-    /// Why `host` lacks a VLAN of `other`, if `other` has all VLANs of `host`.
+    /// Why `host` is strictly worse than `other`: it lacks a VLAN of `other`, and `other` lacks none of its
+    /// VLANs.
     pub(super) fn vlan_deficit(&self, host: HostId, other: HostId) -> Option<Obstacle> {
         self.vlan_loss(host, other).filter(|_| self.vlan_loss(other, host).is_none())
     }
 
-    /// Why `host` lacks a VLAN of `other`.
+    /// Why `host` lacks a VLAN that `other` has, so that a move from `other` to `host` would lose a gateway.
     pub(super) fn vlan_loss(&self, host: HostId, other: HostId) -> Option<Obstacle> {
         self.election.gateway_pool?;
         let is_plugged_by_pool = self.host(host)?.xapi.is_some();
         let [own, others] = [host, other]
             .map(|host| self.host(host).map(|host| self.election.vlans(host)).unwrap_or_default());
-        // If probes fail there and none passes, its port has probably lost the VLANs without probes too.
+        // If probes fail on `other` and none passes, its port has probably lost the VLANs without probes too.
         if others.values().any(|found| matches!(found, Err(Obstacle::Silent { .. })))
             && others.values().all(|found| *found != Ok(Proof::Proven))
         {
@@ -61,7 +63,7 @@ impl Succession<'_> {
         let is_loss = |network: NetworkId, found: &Result<Proof, Obstacle>| match found {
             Ok(_) => false,
             Err(_) if others.get(&network).is_some_and(Result::is_err) => false,
-            // Probes count only if both have them.
+            // Probes count only if both hosts have them.
             Err(Obstacle::Silent { .. }) => self.topology.probers.contains(&other),
             // A pool plugs a new VLAN host by host, which must not move the gateways that work.
             Err(Obstacle::NoBridge { .. }) if is_plugged_by_pool && serves_any => {

@@ -14,7 +14,7 @@ use crate::{
     evidence::{SessionEvidence, picture::Picture},
 };
 
-/// The networks without stars of which a host has tunnels.
+/// The networks that have no stars in the state, but tunnels in this picture of a host.
 pub fn inheritable_networks(state: &NetworkState, picture: &Picture) -> impl Iterator<Item = NetworkId> {
     let owners = state.tunnel_owners().map(|owner| owner.id);
     let starless = owners.filter(|id| state.topologies().get(id).is_none_or(lacks_stars));
@@ -31,7 +31,7 @@ impl Succession<'_> {
     /// pool-center.
     ///
     /// # Errors
-    /// Hosts that could be centers may still answer until this time.
+    /// Returns the time until which to wait, if hosts that could be centers may still answer.
     pub fn inherit(&self) -> Result<Option<Topology>, Tick> {
         let (network, evidence) = (self.network.id, self.election.evidence);
         let hosts = || self.members.of_network(self.network);
@@ -62,16 +62,17 @@ impl Succession<'_> {
             let mut heads = Vec::from_iter(counts.keys().copied());
             heads.sort_by_key(|host| Reverse(counts[host]));
             let standby = heads.get(1).copied().filter(|_| self.network.resilience == Resilience::Dual);
-            Some((pool, Star { center: first(*heads.first()?), standby, next: None, drained: None }))
+            Some((pool, Star { center: first_choice(*heads.first()?), standby, next: None, drained: None }))
         });
         Ok(Some(Topology {
             stars: stars.collect(),
-            pool_center: root_pool.map(first),
+            pool_center: root_pool.map(first_choice),
             ..self.topology.clone()
         }))
     }
 }
 
+/// The peers that a host's uplink port leads to, according to its picture.
 fn uplinks(picture: &Picture, network: NetworkId) -> impl Iterator<Item = HostId> {
     let ports = picture.ports_of(network).map(|(_, port)| port);
     let ports =
@@ -79,6 +80,6 @@ fn uplinks(picture: &Picture, network: NetworkId) -> impl Iterator<Item = HostId
     ports.flat_map(|port| port.interfaces.values()).filter_map(move |it| tunnel_peer(network, &it.name))
 }
 
-fn first<T>(holder: T) -> Choice<T> {
+fn first_choice<T>(holder: T) -> Choice<T> {
     Choice { holder, cause: Cause::First, since: Timestamp::default(), evidence: None }
 }

@@ -1,6 +1,39 @@
 //! Decides which host takes over a role: at once after a failure, and step by step in a planned move, which
-//! must lose no frames. Each step is a pure function from choices and evidence to new choices.
-//! [`crate::plan()`] repeats steps until nothing changes, so the same evidence never leads to a second plan.
+//! must lose no frames.
+//!
+//! # Example: a planned move
+//!
+//! A pool has the center `d`, the standby `e` and the leaf `f`. The root `r` is in another pool. An operator
+//! moves the center to `f`. Each arrow is the uplink that a host sends through:
+//!
+//! ```text
+//!   steps 1, 2      step 3       steps 4, 5     step 6
+//!       r             r             r             r
+//!       ^            ^ ^           ^ ^            ^
+//!       d            d f           d f            f
+//!      ^ ^           ^               ^           ^ ^
+//!      e f           e               e           d e
+//! ```
+//!
+//! 1. `f` is recorded as the star's `next` center. It must become standby first, so `e` is drained: its
+//!    downlinks signal through BFD that bonds must not use them. No traffic moves, since `f` uses `d`.
+//! 2. `f` replaces `e` as standby, and gets tunnels to the root and the root's standby. The move waits until
+//!    all tunnels of `f` are up.
+//! 3. `d` drains its tunnel to `f` alone. The bond of `f` switches to `r`.
+//! 4. `d` drains its other downlinks, and removes its tunnel to `f`. The bond of `e` switches to `f`.
+//! 5. The move waits until the change has settled: all hosts have applied it, and the switches have had time
+//!    to correct their learned addresses.
+//! 6. `f` becomes center, and `d` standby. `d` has no downlinks at first, so that its switch forgets the
+//!    addresses that it learned on them. It gets the one to `e` back when this change has settled too.
+//!
+//! Each step is a choice in the log, so a new leader continues the move. If `d` dies instead, none of this is
+//! needed: the bonds switch to the standby by themselves, and the standby becomes center in one step.
+//! `tests/scenarios/dual_move_center.txt` and `dual_center_dies.txt` have both cases.
+//!
+//! # The steps of a star
+//!
+//! Each step is a pure function from choices and evidence to new choices. [`crate::plan()`] repeats steps
+//! until nothing changes, so the same evidence never leads to a second plan.
 //!
 //! A star has the center `c` and the standby `s`. The goal `g` is the desired center. It equals `c` unless
 //! the center is disabled, the preferred host is back, or an operator ran `move-center`. The first matching
@@ -11,7 +44,7 @@
 //! |---|---|
 //! | no star | `c` := the preferred host if available, else the best available host |
 //! | `c` is dead, has left, or has no path to the root while those of `s` are stable | `c` := `s` unless `s` is dead, else as above; end the drain; keep `next` if an operator requested it |
-//! | the same, and no host is available, or the pool is unreachable | keep `c`; if `c` has left, remove the star |
+//! | `c` has failed like this, and no host is available, or the pool is unreachable | keep `c`; if `c` has left, remove the star |
 //! | `next` is dead, has left, or is disabled | clear `next`, end the drain, choose `g` again |
 //! | `g` = `c` | clear `next`, end any drain of `c`; dual: keep `s` if available or doubtful, else take the best available host; single: no `s` |
 //! | `s` must change, and is missing, dead or has left | replace `s` at once |
@@ -31,6 +64,8 @@
 //! exchange their roles at once. A planned move waits until probes prove the VLAN of `g`. That pool is the
 //! preferred pool-center.
 //!
+//! # The steps of the pool-center
+//!
 //! The pool-center moves from pool `a` to pool `b` (the preferred pool is back, or `move-pool-center`):
 //!
 //! | when | then |
@@ -41,6 +76,8 @@
 //! | tunnels from `b`'s center and standby to those of other pools are not all up | no drain; wait |
 //! | not drained yet, and the last change has settled | drain the other pools' traffic from the root and its standby, except on the tunnel between the two roots |
 //! | drained, and all have left | `a` := `b` |
+//!
+//! # One drain at a time
 //!
 //! Only one host per network is drained at a time. If a host and one below it change uplinks together, the
 //! announcements of their VMs may cross, and switches learn addresses on the wrong ports. A running drain
@@ -71,18 +108,21 @@ pub use conversion::Converted;
 pub use inheritance::inheritable_networks;
 use tunnel_states::TunnelStates;
 
-/// One network, with choices that may have been made in this plan.
+/// The input for the next step of one network.
 pub struct Succession<'a> {
     pub election: Election<'a>,
     pub members: &'a Participants<'a>,
     pub network: &'a PrivateNetwork,
+    /// The network's choices so far. They may include steps of this plan that are not in the log yet.
     pub topology: &'a Topology,
-    /// The hosts that the step most likely asks about, ordered by id. All of them take part in the network.
+    /// A shortcut for looking up hosts: those that the step most likely asks about, ordered by id. All of
+    /// them take part in the network. May be empty.
     pub nearby: &'a [&'a Host],
 }
 
 /// The result of one step.
 pub struct Step<T> {
+    /// The choice after the step, which may be the one before it.
     pub choice: T,
     pub findings: Vec<Finding>,
     /// When to look again if nothing else happens.
@@ -90,6 +130,7 @@ pub struct Step<T> {
 }
 
 impl<T> Step<T> {
+    /// A step to this choice, with nothing to report.
     fn to(choice: T) -> Self {
         Self { choice, findings: Vec::new(), look_again: None }
     }
@@ -111,12 +152,12 @@ impl Succession<'_> {
     /// The host, if it takes part in the network.
     fn host(&self, host: HostId) -> Option<&Host> {
         match self.nearby.binary_search_by_key(&host, |host| host.id) {
-            Ok(place) => Some(self.nearby[place]),
+            Ok(index) => Some(self.nearby[index]),
             Err(_) => self.members.get(host).filter(|host| self.network.spans(host)),
         }
     }
 
-    /// Whether a host of that pool takes part and has not failed.
+    /// Whether the host belongs to `pool`, takes part in the network, and has not failed.
     fn works(&self, host: HostId, pool: PoolId) -> bool {
         self.host(host).is_some_and(|host| host.pool == pool) && self.election.failure(host).is_none()
     }
@@ -131,7 +172,7 @@ impl Succession<'_> {
 
     /// What a planned step still waits for once its links are ready: all hosts must have applied the previous
     /// step, and the addresses that switches learned during that step must have been corrected.
-    fn settling(&self) -> Option<Wait> {
+    fn wait_for_settling(&self) -> Option<Wait> {
         let evidence = self.election.evidence;
         let unsettled = evidence.unsettled.iter().filter(|(_, scope)| scope.contains(self.network.id));
         let members = unsettled.filter(|(host, _)| self.host(**host).is_some());
@@ -146,8 +187,9 @@ impl Succession<'_> {
         Some(*changed_at + self.election.timeouts.settle).filter(|at| *at > self.election.now)
     }
 
-    /// Why a host can't be drained: another drain is running, or the host does not answer.
-    fn cannot_drain(&self, pool: Option<PoolId>, host: HostId) -> Option<Wait> {
+    /// Why a host can't be drained: another drain is running, or the host does not answer. `pool` is the pool
+    /// whose star moves, or `None` if the pool-center moves.
+    fn wait_before_drain(&self, pool: Option<PoolId>, host: HostId) -> Option<Wait> {
         let is_other = |other: &PoolId| Some(*other) != pool;
         let mut others = self.topology.stars.iter().filter(|(other, _)| is_other(other));
         let is_begun = |next: NextPool| next.is_announced || next.is_drained;

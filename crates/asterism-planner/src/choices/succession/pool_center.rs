@@ -6,18 +6,30 @@ use super::{Step, Succession, cut_off::latest};
 use crate::{
     base::{tick::Tick, timing},
     choices::finding::{Finding, Motion, Wait},
-    evidence::judge::Verdict,
+    evidence::{judge::Verdict, paths::Health},
 };
 
 /// The current and the next pool-center.
-pub struct Centers {
+pub struct PoolCenters {
     pub center: Option<Choice<PoolId>>,
     pub next: Option<NextPool>,
 }
 
+/// Orders the candidates for pool-center; the lowest wins. All traffic between pools passes the winner's
+/// star-center, so the quality of its paths counts before an even spread of networks.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct PoolOrder {
+    center_health: Option<Health>,
+    /// See [`Succession::missing_paths`].
+    missing_paths: Option<usize>,
+    /// The number of networks whose pool-center the pool is.
+    networks: usize,
+    pool: PoolId,
+}
+
 impl Succession<'_> {
     /// The pool-center after one step; `None` if no pool has a star.
-    pub fn step_pool_center(&self) -> Step<Centers> {
+    pub fn step_pool_center(&self) -> Step<PoolCenters> {
         let next = self.topology.next_pool.filter(|next| self.pool_works(next.pool));
         let current = self.topology.pool_center.as_ref();
         let stays = |pool| self.pool_works(pool) || self.stays_unreachable(pool, next);
@@ -27,10 +39,10 @@ impl Succession<'_> {
         let sickens = |pool| {
             let roots = self.star_center(center.holder).zip(self.star_center(pool));
             self.election.gateway_pool.is_none()
-                && roots.is_some_and(|(from, to)| self.would_sicken(from, to))
+                && roots.is_some_and(|(from, to)| self.is_move_to_sicker_host(from, to))
         };
         let next = next.filter(|next| next.pool != center.holder && !sickens(next.pool));
-        let mut step = Step::to(Centers { center: Some(center.clone()), next: None });
+        let mut step = Step::to(PoolCenters { center: Some(center.clone()), next: None });
         match self.isolated_from(center.holder) {
             Some(at) if at <= self.election.now => {
                 return self.elect_pool(next, |pool| self.may_connect(pool));
@@ -38,7 +50,7 @@ impl Succession<'_> {
             later => step.look_again = later,
         }
         if let Some(next) = self.next_pool(center.holder, next, &mut step) {
-            self.approach_pool(center.holder, next, &mut step);
+            self.step_toward_pool(center.holder, next, &mut step);
         }
         step
     }
@@ -47,10 +59,12 @@ impl Succession<'_> {
         self.topology.stars.get(&pool).map(|star| star.center.holder)
     }
 
+    /// Whether the pool has a star whose center has not failed.
     fn pool_works(&self, pool: PoolId) -> bool {
         self.star_center(pool).is_some_and(|center| self.election.failure(center).is_none())
     }
 
+    /// Whether the pool's star-center is healthy enough to be elected root.
     fn is_able(&self, pool: PoolId) -> bool {
         let center = self.star_center(pool);
         self.pool_works(pool) && center.is_some_and(|center| self.election.verdicts.of(center).is_able())
@@ -94,14 +108,15 @@ impl Succession<'_> {
         last.filter(|_| self.able_others(pool).any(|other| self.may_connect(other)))
     }
 
-    /// Whether there is a pool from which this one is not known to be apart.
+    /// Whether `pool` may reach another able pool: the link to at least one is not known to be down.
     fn may_connect(&self, pool: PoolId) -> bool {
         let mut links = self.able_others(pool).filter_map(|other| PoolLink::between(pool, other));
         links.any(|link| !self.election.verdicts.apart.contains_key(&link))
     }
 
-    /// There is no pool-center, or it has failed.
-    fn elect_pool(&self, next: Option<NextPool>, is_candidate: impl Fn(PoolId) -> bool) -> Step<Centers> {
+    /// Chooses a pool-center at once, because there is none or it has failed. The target of a running move
+    /// comes first, then the preferred pool, then the best by [`PoolOrder`].
+    fn elect_pool(&self, next: Option<NextPool>, is_candidate: impl Fn(PoolId) -> bool) -> Step<PoolCenters> {
         let stars = &self.topology.stars;
         let current = self.topology.pool_center.as_ref();
         let cause = match current {
@@ -112,10 +127,16 @@ impl Succession<'_> {
         };
         let preferred = self.preferred_pool().filter(|pool| self.is_able(*pool) && is_candidate(*pool));
         let able = stars.keys().filter(|pool| self.is_able(**pool) && is_candidate(**pool));
-        let flaws = |pool| {
-            self.star_center(pool).map(|center| (self.election.health(center), self.missing_paths(center)))
+        let order = |pool| {
+            let center = self.star_center(pool);
+            PoolOrder {
+                center_health: center.map(|center| self.election.health(center)),
+                missing_paths: center.map(|center| self.missing_paths(center)),
+                networks: self.election.load.pool(pool),
+                pool,
+            }
         };
-        let best = able.min_by_key(|pool| (flaws(**pool), self.election.load.pool(**pool), **pool)).copied();
+        let best = able.min_by_key(|pool| order(**pool)).copied();
         let kept = current.filter(|choice| stars.contains_key(&choice.holder));
         let of = |holder, cause| Choice { holder, cause, since: Timestamp::default(), evidence: None };
         let center =
@@ -127,7 +148,7 @@ impl Succession<'_> {
                 // A network needs a pool-center, even if its star-center is doubtful.
                 (None, None, None, None) => stars.keys().next().map(|pool| of(*pool, cause)),
             };
-        Step::to(Centers { center, next: None })
+        Step::to(PoolCenters { center, next: None })
     }
 
     /// The pool that should replace a working pool-center, and why.
@@ -135,7 +156,7 @@ impl Succession<'_> {
         &self,
         center: PoolId,
         next: Option<NextPool>,
-        step: &mut Step<Centers>,
+        step: &mut Step<PoolCenters>,
     ) -> Option<NextPool> {
         let preferred = self.preferred_pool().filter(|preferred| *preferred != center);
         if let Some(pool) = preferred {
@@ -174,11 +195,11 @@ impl Succession<'_> {
             step.findings.push(Finding::PreferredPoolPassedOver { network: self.network.id, pool, why });
         }
         next.filter(|next| matches!(next.cause, Cause::Moved | Cause::Sick))
-            .or_else(|| self.relieve_root(center))
+            .or_else(|| self.successor_of_sick_root(center))
     }
 
-    /// One step toward another pool-center.
-    fn approach_pool(&self, from: PoolId, mut next: NextPool, step: &mut Step<Centers>) {
+    /// Takes one step of a planned move of the pool-center.
+    fn step_toward_pool(&self, from: PoolId, mut next: NextPool, step: &mut Step<PoolCenters>) {
         let motion = Motion::PoolCenter { to: next.pool };
         let wait = self.wait_for_pool(from, &mut next);
         step.choice.next = Some(next);
@@ -192,18 +213,19 @@ impl Succession<'_> {
             None => {
                 let NextPool { pool, cause, .. } = next;
                 let center = Choice { holder: pool, cause, since: Timestamp::default(), evidence: None };
-                step.choice = Centers { center: Some(center), next: None };
+                step.choice = PoolCenters { center: Some(center), next: None };
             }
         }
     }
 
-    /// What the move waits for; starts and ends the drain. `None`: all hosts have left.
+    /// What the move of the pool-center waits for. Starts or cancels the drain in `next`. `None` if all hosts
+    /// have left the old root, and the move can end.
     fn wait_for_pool(&self, from: PoolId, next: &mut NextPool) -> Option<Wait> {
         let (old, new) = (self.topology.stars.get(&from)?, self.topology.stars.get(&next.pool)?);
         let root = old.center.holder;
         let heads = [self.host(new.center.holder), new.standby.and_then(|standby| self.host(standby))];
         if let Some((host, peers)) =
-            self.tunnel_states(&self.with_next(*next)).next_pool_not_ready(heads, root)
+            self.tunnel_states(&self.topology_with_next_pool(*next)).unready_peers_of_next_pool(heads, root)
         {
             next.is_announced = false;
             next.is_drained = false;
@@ -212,26 +234,28 @@ impl Succession<'_> {
         let leaving: Vec<&Host> =
             [Some(root), old.standby].into_iter().flatten().filter_map(|host| self.host(host)).collect();
         if !next.is_drained {
-            let cannot = || leaving.iter().find_map(|host| self.cannot_drain(None, host.id));
+            let cannot = || leaving.iter().find_map(|host| self.wait_before_drain(None, host.id));
             // A gateway is down until its pool has the role.
             let root = heads[0].filter(|_| self.election.gateway_pool.is_none());
-            let wait =
-                self.settling().or_else(cannot).or_else(|| self.untested(&self.with_next(*next), root?));
+            let wait = self
+                .wait_for_settling()
+                .or_else(cannot)
+                .or_else(|| self.wait_for_test_packets(&self.topology_with_next_pool(*next), root?));
             if wait.is_some() {
                 return wait;
             }
             next.is_drained = true;
         }
-        let with = self.with_next(*next);
-        let tunnel_states = self.tunnel_states(&with);
+        let topology = self.topology_with_next_pool(*next);
+        let tunnel_states = self.tunnel_states(&topology);
         let staying = leaving.into_iter().find_map(|host| {
-            let peers = tunnel_states.not_gone(host);
+            let peers = tunnel_states.peers_still_sending(host);
             (!peers.is_empty()).then_some(Wait::Leaving { host: host.id, peers })
         });
-        staying.or_else(|| self.settling())
+        staying.or_else(|| self.wait_for_settling())
     }
 
-    fn with_next(&self, next: NextPool) -> Topology {
+    fn topology_with_next_pool(&self, next: NextPool) -> Topology {
         Topology { next_pool: Some(next), ..self.topology.clone() }
     }
 }

@@ -10,16 +10,37 @@ use asterism_model::{FeatureLevel, Host, HostId, NetworkId, Star};
 use super::Succession;
 use crate::{
     base::tick::Tick,
+    choices::elect::LoadScore,
     evidence::gateway::{Contact, Obstacle, Probes, Proof},
 };
 
-/// Two hosts can tell that one of them is at fault. Three can tell which.
-const ENOUGH: usize = 3;
-/// No further host is tried when so many live ones probe.
-const MOST: usize = 6;
+/// How many hosts should probe each VLAN. Two hosts can tell that one of them is at fault. Three can tell
+/// which.
+const WANTED_PROBERS: usize = 3;
+/// No further host is added while this many live ones probe. Silent probers stay, and each prober has a
+/// session with every other, so a higher limit would cost more packets on a broken VLAN. A lower one would
+/// end the search for hosts that reach the VLAN sooner.
+const MAX_LIVE_PROBERS: usize = 6;
+
+/// Orders the hosts that could become probers; the lowest is added first. The order resembles that of an
+/// election, so that likely successors have their VLAN proven.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct AdditionOrder {
+    is_ineligible: bool,
+    load: LoadScore,
+}
+
+/// Orders the probers when there are too many; the lowest stay. A host with a role must probe, and one that
+/// may be elected could need the proof later.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RetentionOrder {
+    has_no_role: bool,
+    is_ineligible: bool,
+}
 
 impl Succession<'_> {
-    /// The set after one step.
+    /// The hosts that should probe the gateways' VLANs after one step. Hosts with a role come first. Others
+    /// are added until each VLAN has enough, and surplus ones leave once all hear each other.
     pub fn probers(&self) -> BTreeSet<HostId> {
         let Some((star, hosts)) = self.probing_star() else { return BTreeSet::new() };
         let current = &self.topology.probers;
@@ -45,7 +66,10 @@ impl Succession<'_> {
             lives(host) && matches!(shown[&host.id].get(network), Some(Ok(proof)) if *proof < Proof::Disputed)
         };
         others.retain(|host| self.election.verdicts.of(host.id).is_able());
-        others.sort_by_key(|host| (!host.is_eligible(), self.election.load.score(host)));
+        others.sort_by_key(|host| AdditionOrder {
+            is_ineligible: !host.is_eligible(),
+            load: self.election.load.score(host),
+        });
         // A VLAN that no host has needs no probes.
         let networks = BTreeSet::from_iter(
             shown.values().flatten().filter(|(_, found)| found.is_ok()).map(|(network, _)| *network),
@@ -53,25 +77,34 @@ impl Succession<'_> {
         let mut useful = chosen.clone();
         for network in &networks {
             let missing =
-                ENOUGH.saturating_sub(chosen.iter().filter(|host| is_useful(host, network)).count());
-            let room = MOST.saturating_sub(chosen.iter().filter(|host| lives(host)).count());
+                WANTED_PROBERS.saturating_sub(chosen.iter().filter(|host| is_useful(host, network)).count());
+            let room = MAX_LIVE_PROBERS.saturating_sub(chosen.iter().filter(|host| lives(host)).count());
             chosen.extend(others.extract_if(.., |host| is_useful(host, network)).take(missing.min(room)));
             useful.retain(|host| is_useful(host, network));
         }
-        if useful.len() >= ENOUGH
+        if useful.len() >= WANTED_PROBERS
             && !networks.is_empty()
             && networks.iter().all(|network| self.all_hear_each_other(*network, &useful))
         {
-            useful.sort_by_key(|host| (!has_role(host), !host.is_eligible()));
+            useful.sort_by_key(|host| RetentionOrder {
+                has_no_role: !has_role(host),
+                is_ineligible: !host.is_eligible(),
+            });
             chosen.retain(|host| {
-                has_role(host) || lives(host) && useful[ENOUGH..].iter().all(|it| it.id != host.id)
+                has_role(host) || lives(host) && useful[WANTED_PROBERS..].iter().all(|it| it.id != host.id)
             });
         }
         chosen.iter().map(|host| host.id).collect()
     }
 
-    /// Since when a host that is available since `since` could replace a working center, or why it can't.
-    pub(super) fn with_proof(&self, host: &Host, center: HostId, since: Tick) -> Result<Tick, String> {
+    /// Since when `host` could replace the working `center`, or why it can't. The host is available since
+    /// `since`. Where probes run, the time counts only from the proof of a VLAN.
+    pub(super) fn available_with_proof_since(
+        &self,
+        host: &Host,
+        center: HostId,
+        since: Tick,
+    ) -> Result<Tick, String> {
         let working = |host: &Host| self.election.vlans(host).values().flatten().count();
         let is_kept = |center: &Host| center.is_eligible() && working(center) >= working(host);
         if self.probing_star().is_none()
@@ -89,7 +122,7 @@ impl Succession<'_> {
         proofs.min().map(|proven| proven.max(since)).ok_or_else(unproven)
     }
 
-    /// A center hands over only to a host that has as many proven VLANs.
+    /// Refuses a handover to a successor that has fewer proven VLANs than the center.
     pub(super) fn check_proof(&self, center: &Host, successor: &Host) -> Result<(), String> {
         let proven = |host: &Host| {
             self.election.vlans(host).values().filter(|found| **found == Ok(Proof::Proven)).count()

@@ -1,4 +1,4 @@
-//! What test packets add to the choices. They only start, delay and cancel planned moves.
+//! What test packets add to the choices. Their results only start, delay and cancel planned moves.
 
 use asterism_model::{Cause, Host, HostId, NextCenter, NextPool, PoolId, Star, Topology};
 
@@ -11,20 +11,25 @@ use crate::{
 };
 
 impl Succession<'_> {
-    /// Whether a planned move from `from` to `to` would give a working star to a sick host.
-    pub(super) fn would_sicken(&self, from: HostId, to: HostId) -> bool {
+    /// Whether `to` is sick, and in worse health than `from`.
+    pub(super) fn is_move_to_sicker_host(&self, from: HostId, to: HostId) -> bool {
         let health = self.election.health(to);
         health.is_sick() && health > self.election.health(from)
     }
 
-    /// A preferred host takes over only while it is well.
+    /// Refuses a host that is not well, with its health as the reason. A preferred host takes over only while
+    /// it is well.
     pub(super) fn check_well(&self, host: HostId) -> Result<(), String> {
         let health = self.election.health(host);
         if health == Health::Well { Ok(()) } else { Err(health.to_string()) }
     }
 
     /// The successor of a sick center, or why it stays. `None` if it is not sick.
-    pub(super) fn relieve_center(&self, pool: PoolId, star: &Star) -> Option<Result<NextCenter, String>> {
+    pub(super) fn successor_of_sick_center(
+        &self,
+        pool: PoolId,
+        star: &Star,
+    ) -> Option<Result<NextCenter, String>> {
         let center = star.center.holder;
         let health = Some(self.election.health(center)).filter(|health| health.is_sick())?;
         if self.suffers_from_role(center, star.center.cause) {
@@ -32,20 +37,20 @@ impl Succession<'_> {
                 "{health}, as the last center did; the star's own traffic may be the cause"
             )));
         }
-        let successor = self.well_host(pool, center, star.standby, center);
+        let successor = self.healthy_replacement(pool, center, star.standby, center);
         let next = successor.map(|host| NextCenter { host, cause: Cause::Sick });
         Some(next.ok_or_else(|| format!("{health}, but no available host is clearly better")))
     }
 
-    /// The successor of a sick standby.
-    pub(super) fn relieve_standby(&self, pool: PoolId, star: &Star) -> Option<HostId> {
+    /// The host that should replace the standby. `None` if the standby is not sick, or no other host is well.
+    pub(super) fn successor_of_sick_standby(&self, pool: PoolId, star: &Star) -> Option<HostId> {
         let standby = star.standby.filter(|host| self.election.health(*host).is_sick())?;
-        self.well_host(pool, standby, None, star.center.holder)
+        self.healthy_replacement(pool, standby, None, star.center.holder)
     }
 
     /// The next pool-center, if the root is sick and its own pool has no successor. With two pools, all
     /// traffic between them would pass that host anyway.
-    pub(super) fn relieve_root(&self, pool: PoolId) -> Option<NextPool> {
+    pub(super) fn successor_of_sick_root(&self, pool: PoolId) -> Option<NextPool> {
         let (stars, choice) = (&self.topology.stars, self.topology.pool_center.as_ref()?);
         let star = stars.get(&pool).filter(|star| self.election.health(star.center.holder).is_sick())?;
         let root = star.center.holder;
@@ -67,7 +72,7 @@ impl Succession<'_> {
     }
 
     /// Holds a drain until the paths of the successor have been tested since its move began.
-    pub(super) fn untested(&self, topology: &Topology, successor: &Host) -> Option<Wait> {
+    pub(super) fn wait_for_test_packets(&self, topology: &Topology, successor: &Host) -> Option<Wait> {
         let (state, measured) = (self.members.state(), &self.election.evidence.measured);
         let known = state.topologies().get(&self.network.id).filter(|_| measured.expects(successor.id))?;
         let is_known = known.next_pool.is_some_and(|next| next.pool == successor.pool)
@@ -94,7 +99,13 @@ impl Succession<'_> {
     }
 
     /// A host to replace a sick one: `first` if it is well, else the best one but `except`.
-    fn well_host(&self, pool: PoolId, sick: HostId, first: Option<HostId>, except: HostId) -> Option<HostId> {
+    fn healthy_replacement(
+        &self,
+        pool: PoolId,
+        sick: HostId,
+        first: Option<HostId>,
+        except: HostId,
+    ) -> Option<HostId> {
         let best = self.best_with_vlans_of(pool, sick, except);
         first
             .into_iter()
@@ -106,7 +117,8 @@ impl Succession<'_> {
         self.is_electable(host) && self.election.health(host) == Health::Well
     }
 
-    /// Loss that has followed the role to this host would follow it to the next one.
+    /// Whether a host got its role from a sick one, and the loss has followed the role. Such loss would
+    /// follow it to the next host too.
     fn suffers_from_role(&self, host: HostId, cause: Cause) -> bool {
         let evidence = self.election.evidence;
         let found =

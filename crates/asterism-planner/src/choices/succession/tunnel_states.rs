@@ -1,7 +1,7 @@
 //! The BFD state of the tunnels that a planned move depends on.
 //!
-//! Only hosts that answer and have a choice are considered. A host that does not answer, is dead, or can't
-//! have the network's bridge delays nothing, and a host with a single uplink has no other path.
+//! Only hosts that answer and can switch uplinks are considered. A host that does not answer, is dead, or
+//! can't have the network's bridge delays nothing, and a host with a single uplink has no other path.
 
 use asterism_model::{BfdState, Host, HostId, PrivateNetwork, Topology, Uplinks};
 
@@ -10,7 +10,7 @@ use crate::{
     layout::{links::Fabric, participants::Participants},
 };
 
-/// The tunnels of one network.
+/// Answers questions about the reported state of one network's tunnels, as `topology` lays them out.
 pub(super) struct TunnelStates<'a> {
     pub election: Election<'a>,
     pub members: &'a Participants<'a>,
@@ -43,17 +43,17 @@ impl TunnelStates<'_> {
         self.election.evidence.answers(host) && self.election.failure(host).is_none()
     }
 
-    /// Whether the host reports this, and has more than one uplink.
-    fn has_choice(&self, host: HostId) -> bool {
+    /// Whether the host reports how it forwards, and supports a bond of several uplinks.
+    fn can_switch_uplink(&self, host: HostId) -> bool {
         let has_bonds = |host: &Host| host.uplinks == Uplinks::Several;
         self.members.get(host).is_some_and(has_bonds) && self.reports(host)
     }
 
     /// The peers to which the tunnels of a future center do not work yet: the hosts below it, the hosts above
     /// it, and the current center, which will be below it.
-    pub fn not_ready(&self, standby: &Host, center: HostId) -> Vec<HostId> {
+    pub fn unready_peers(&self, standby: &Host, center: HostId) -> Vec<HostId> {
         let fabric = self.fabric();
-        let below = fabric.downlinks(standby).into_iter().filter(|peer| self.has_choice(*peer));
+        let below = fabric.downlinks(standby).into_iter().filter(|peer| self.can_switch_uplink(*peer));
         let above = fabric.uplinks(standby).into_iter().filter(|peer| *peer != center && self.reports(*peer));
         let mut missing: Vec<HostId> =
             below.chain(above).filter(|peer| !self.is_up(standby.id, *peer)).collect();
@@ -64,30 +64,31 @@ impl TunnelStates<'_> {
         missing
     }
 
-    /// The hosts below without another path.
+    /// The hosts below `host` that have no working uplink to any other host.
     pub fn without_other_path(&self, host: &Host) -> Vec<HostId> {
         let fabric = self.fabric();
         let has_other = |below: &Host| {
             let others = fabric.uplinks(below).into_iter().filter(|uplink| *uplink != host.id);
             others.into_iter().any(|uplink| self.is_up(below.id, uplink))
         };
-        let below = fabric.downlinks(host).into_iter().filter(|below| self.has_choice(*below));
+        let below = fabric.downlinks(host).into_iter().filter(|below| self.can_switch_uplink(*below));
         below.filter(|below| !self.members.get(*below).is_some_and(has_other)).collect()
     }
 
-    /// The hosts below that were told to leave, but may still send through the host.
-    pub fn not_gone(&self, host: &Host) -> Vec<HostId> {
+    /// The hosts below `host` whose tunnel to it is drained, but that may still send through it.
+    pub fn peers_still_sending(&self, host: &Host) -> Vec<HostId> {
         let fabric = self.fabric();
-        let must_leave = |below: &HostId| fabric.is_drained(host, *below) && self.has_choice(*below);
+        let must_leave = |below: &HostId| fabric.is_drained(host, *below) && self.can_switch_uplink(*below);
         let below = fabric.downlinks(host).into_iter().filter(must_leave);
         // A bond changes shortly after the tunnel is drained.
         let sends = |below: HostId| self.election.evidence.sends_by(self.network.id, below, host.id);
         below.filter(|below| self.link(*below, host.id) == Some(BfdState::Up) || sends(*below)).collect()
     }
 
-    /// A tunnel that does not work yet between the centers and standbys of the next pool-center and those of
-    /// all other pools; the old root must reach the new one.
-    pub fn next_pool_not_ready(
+    /// A head of the next pool-center whose tunnels to other pools do not all work yet, and the peers
+    /// concerned. `heads` are that pool's center and standby. The center also needs its tunnel to the old
+    /// `root`.
+    pub fn unready_peers_of_next_pool(
         &self,
         heads: [Option<&Host>; 2],
         root: HostId,
@@ -97,7 +98,7 @@ impl TunnelStates<'_> {
             let is_other = |peer: &HostId| self.members.get(*peer).is_some_and(|peer| peer.pool != head.pool);
             let below = fabric.downlinks(head).into_iter().filter(is_other);
             let mut missing: Vec<HostId> =
-                below.filter(|peer| self.has_choice(*peer) && !self.is_up(head.id, *peer)).collect();
+                below.filter(|peer| self.can_switch_uplink(*peer) && !self.is_up(head.id, *peer)).collect();
             let is_center = heads[0].is_some_and(|center| center.id == head.id);
             if is_center && self.reports(root) && !self.is_up(head.id, root) {
                 missing.push(root);

@@ -14,13 +14,14 @@ use asterism_model::{
 
 use crate::rows::{diff::diff, target::Targets};
 
-/// Rows of ours that differ, and conflicts with foreign rows.
+/// How a host differs from its target: Asterism's rows that differ, and conflicts with foreign rows.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Drift {
     /// The number of rows that would be written.
     pub rows: usize,
     /// One line per row: `+` is added, `-` is removed, `~` is changed.
     pub lines: Vec<String>,
+    /// One message for each [`Conflict`](crate::Conflict).
     pub conflicts: Vec<String>,
 }
 

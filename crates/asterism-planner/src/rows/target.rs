@@ -1,4 +1,7 @@
-//! Derives from the choices what one host should have.
+//! Derives the target of a host from the replicated state: its bridges, ports and tunnels.
+//!
+//! [`crate::links`] says which hosts have a tunnel between them. This module adds what each end of a tunnel
+//! needs: its name, addresses, key and BFD settings.
 
 use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
 
@@ -39,7 +42,7 @@ impl<'a> Targets<'a> {
         Self { members: Participants::of(state), budget: OnceCell::new() }
     }
 
-    /// The same, with the state's budget already computed.
+    /// Like [`Self::of`], with the state's BFD budget already computed.
     pub fn with(state: &'a NetworkState, budget: Arc<Budget>) -> Self {
         Self { members: Participants::of(state), budget: OnceCell::from(budget) }
     }
@@ -53,14 +56,14 @@ impl<'a> Targets<'a> {
         &self.members
     }
 
-    /// See [`target`].
+    /// The whole target of one host. See [`target`].
     pub fn host(&self, host: HostId) -> HostTarget {
         let mut whole = self.part(host, self.members.state().networks_and_trunks_at(host));
         whole.bridges.extend(self.carriers(host));
         whole
     }
 
-    /// The part of a host's target for these networks, with what all of its networks need.
+    /// The part of a host's target for `networks`. Host-wide settings still follow all networks of the host.
     pub fn part<'b>(&self, host: HostId, networks: impl Iterator<Item = &'b PrivateNetwork>) -> HostTarget
     where
         'a: 'b,
@@ -79,7 +82,8 @@ impl<'a> Targets<'a> {
         HostTarget { host, revision: state.revision(), bridges, needs_revalidator }
     }
 
-    /// The bridge exists from the start, so that VMs can use it. Its tunnels follow the first election.
+    /// A network's bridge on a host. The bridge exists from the start, so that VMs can use it. Its tunnels
+    /// follow the first election.
     fn bridge(&self, host: &Host, network: &PrivateNetwork) -> TargetBridge {
         let fabric = Fabric::of(&self.members, network);
         let ports = fabric.as_ref().map(|fabric| self.ports(host, network, fabric)).unwrap_or_default();
@@ -120,6 +124,7 @@ impl<'a> Targets<'a> {
         }
     }
 
+    /// The VLANs of all gateways that use the tunnels of `owner`, which is a network or a trunk.
     fn vlans(&self, host: &Host, owner: &PrivateNetwork) -> Vec<TargetVlan> {
         let state = self.members.state();
         state
@@ -128,7 +133,8 @@ impl<'a> Targets<'a> {
             .collect()
     }
 
-    /// Each member of a trunk probes its own VLAN.
+    /// The probes that a host sends into a gateway's VLAN, if it is a prober. Each member of a trunk probes
+    /// its own VLAN.
     fn probes(&self, host: &Host, network: &PrivateNetwork) -> Option<Box<TargetProbes>> {
         let state = self.members.state();
         let (_, wanted) =
@@ -142,10 +148,14 @@ impl<'a> Targets<'a> {
         }))
     }
 
+    /// A host's ports in a network: one for all uplinks, and one for each downlink and each direct tunnel.
     fn ports(&self, host: &Host, network: &PrivateNetwork, fabric: &Fabric<'_>) -> Vec<TargetPort> {
-        let end = self.tunnels(host, network, fabric.topology());
-        let uplinks: Vec<Tunnel> =
-            fabric.uplinks(host).into_iter().filter_map(|peer| end(peer, PortRole::Uplink, false)).collect();
+        let tunnel_to = self.tunnel_builder(host, network, fabric.topology());
+        let uplinks: Vec<Tunnel> = fabric
+            .uplinks(host)
+            .into_iter()
+            .filter_map(|peer| tunnel_to(peer, PortRole::Uplink, false))
+            .collect();
         let has_patch = fabric.gateways().any(|it| it.id == host.id);
         let uplink_port = (has_patch || !uplinks.is_empty()).then(|| TargetPort {
             name: uplink_name(network.id),
@@ -155,19 +165,19 @@ impl<'a> Targets<'a> {
         });
         let downlinks = fabric.downlinks(host).into_iter();
         let downlinks =
-            downlinks.filter_map(|peer| end(peer, PortRole::Downlink, fabric.is_drained(host, peer)));
+            downlinks.filter_map(|peer| tunnel_to(peer, PortRole::Downlink, fabric.is_drained(host, peer)));
         let downlinks = downlinks.map(|tunnel| TargetPort::plain(PortRole::Downlink, tunnel));
         let role = if fabric.topology().is_mesh() { PortRole::Direct } else { PortRole::Probe };
         // Probes are drained, so that a peer's outdated bond does not use them.
-        let direct = fabric
-            .direct_peers(host)
-            .into_iter()
-            .filter_map(|peer| Some(TargetPort::plain(role, end(peer, role, role == PortRole::Probe)?)));
+        let direct = fabric.direct_peers(host).into_iter().filter_map(|peer| {
+            Some(TargetPort::plain(role, tunnel_to(peer, role, role == PortRole::Probe)?))
+        });
         uplink_port.into_iter().chain(downlinks).chain(direct).collect()
     }
 
-    /// Makes the host's end of a tunnel to a peer, drained or not.
-    fn tunnels(
+    /// Returns a function that builds the host's end of a tunnel from the peer, the port's role, and whether
+    /// the tunnel is drained.
+    fn tunnel_builder(
         &self,
         host: &Host,
         network: &PrivateNetwork,
@@ -209,7 +219,7 @@ impl<'a> Targets<'a> {
     }
 }
 
-/// The interval at that end of a tunnel which has this load.
+/// The BFD interval for one end of the tunnel between `ends`. `load` is the BFD load of that end's host.
 pub(crate) fn bfd_interval_ms(
     load: BfdLoad,
     class: BfdClass,
@@ -226,7 +236,7 @@ pub(crate) fn bfd_interval_ms(
 
 // For callers that ask about one network.
 impl Targets<'_> {
-    /// `None` if the network does not exist, or has no topology yet.
+    /// The layout of a network's tunnels. `None` if the network does not exist, or has no topology yet.
     pub(crate) fn fabric(&self, network: NetworkId) -> Option<Fabric<'_>> {
         Fabric::of(&self.members, self.members.state().network_or_trunk(network)?)
     }
@@ -248,7 +258,7 @@ impl Targets<'_> {
         let state = self.members.state();
         let (network, topology) = (state.network_or_trunk(network)?, state.topologies().get(&network)?);
         let role = if is_uplink { PortRole::Uplink } else { PortRole::Downlink };
-        self.tunnels(self.members.get(host)?, network, topology)(peer, role, false)
+        self.tunnel_builder(self.members.get(host)?, network, topology)(peer, role, false)
     }
 
     /// The peers of a host in one network.

@@ -16,9 +16,9 @@ use crate::{
     base::scope::Scope,
     rows::{diff::diff_within, drift::lines, target::Targets},
 };
-use star::{Centers, Stars};
+use star::{Centers, NoCenters};
 
-/// What is known, and what the operator asked for.
+/// The input of [`find`]: what pools and hosts show, and which networks the operator wants to adopt.
 pub struct AdoptionInput<'a> {
     pub state: &'a NetworkState,
     /// Pools whose XAPI answers.
@@ -33,16 +33,17 @@ pub struct AdoptionInput<'a> {
     pub only: BTreeSet<String>,
 }
 
-/// One of the plugin's networks.
+/// One network of the plugin: its settings, and either what its adoption would change or why it can't be
+/// adopted.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Found {
-    /// The uuid that the plugin gave it.
+pub struct AdoptionCandidate {
+    /// The uuid that the plugin gave the network.
     pub plugin: XapiUuid,
-    /// Its name in Xen Orchestra.
+    /// The network's name in Xen Orchestra.
     pub label: String,
-    /// Its name in Asterism.
+    /// The network's name in Asterism.
     pub name: Name,
-    /// From the plugin's keys in XAPI.
+    /// The tunnel type, as the plugin's keys in XAPI spell it.
     pub encapsulation: String,
     pub vni: Option<String>,
     pub mtu: i64,
@@ -51,7 +52,7 @@ pub struct Found {
     pub pools: Vec<FoundPool>,
     /// The operation for the log; `None` if the network can't be adopted.
     pub spec: Option<AdoptionSpec>,
-    /// Why it can't be taken over.
+    /// Why the network can't be adopted.
     pub problems: Vec<String>,
     /// Further remarks for the operator.
     pub notes: Vec<String>,
@@ -59,17 +60,19 @@ pub struct Found {
     pub hosts: Vec<(HostId, Vec<String>)>,
 }
 
-/// The network's part in one pool.
+pub use AdoptionCandidate as Found;
+
+/// The part of an [`AdoptionCandidate`] that is in one pool.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FoundPool {
     pub pool: PoolId,
-    /// `network.uuid`.
+    /// The uuid of the pool's network object (XAPI: `network.uuid`).
     pub uuid: XapiUuid,
     pub bridge: String,
     pub transport: Option<TransportName>,
 }
 
-/// Signs of another controller that would take over the hosts.
+/// Describes each sign that another SDN controller would take over the pool's hosts.
 pub fn signs(pool: &ObservedPool) -> Vec<String> {
     let dialling = pool.controllers.iter().filter(|it| it.protocol != "pssl").map(|it| {
         format!(
@@ -87,7 +90,7 @@ pub fn count(pool: &ObservedPool) -> usize {
 
 /// Finds the requested networks, in the order of the plugin's uuids. Earlier ones get their name and VNI
 /// first.
-pub fn find(input: &AdoptionInput<'_>) -> Vec<Found> {
+pub fn find(input: &AdoptionInput<'_>) -> Vec<AdoptionCandidate> {
     let mut parts: BTreeMap<XapiUuid, Vec<(PoolId, &PluginNetwork)>> = BTreeMap::new();
     for (pool, seen) in &input.pools {
         for network in seen.plugin_networks.values().filter(|network| !network.has_our_key) {
@@ -105,7 +108,7 @@ pub fn find(input: &AdoptionInput<'_>) -> Vec<Found> {
         let keys = [first.label.clone(), name.to_string(), plugin.to_string()];
         let is_meant = input.only.is_empty() || keys.iter().any(|key| input.only.contains(key));
         if is_asked && is_meant {
-            found.push(Finder { input, name, plugin, parts: &parts }.find(&mut after));
+            found.push(NetworkExaminer { input, name, plugin, parts: &parts }.examine(&mut after));
         }
     }
     found
@@ -134,16 +137,19 @@ fn free_name(state: &NetworkState, label: &str) -> Name {
     names.find(|name| state.network_named(name).is_none()).unwrap_or(name)
 }
 
-/// Examines one network.
-struct Finder<'a> {
+/// Decides whether and how one network of the plugin can be adopted.
+struct NetworkExaminer<'a> {
     input: &'a AdoptionInput<'a>,
     name: Name,
     plugin: XapiUuid,
+    /// The network's object in each pool that has one. Never empty.
     parts: &'a [(PoolId, &'a PluginNetwork)],
 }
 
-impl Finder<'_> {
-    fn find(&self, after: &mut NetworkState) -> Found {
+impl NetworkExaminer<'_> {
+    /// `after` is the state with all earlier candidates adopted. This network is added to it if it can be
+    /// adopted.
+    fn examine(&self, after: &mut NetworkState) -> AdoptionCandidate {
         let (_, first) = self.parts[0];
         let pools = self.parts.iter().map(|(pool, network)| FoundPool {
             pool: *pool,
@@ -151,7 +157,7 @@ impl Finder<'_> {
             bridge: network.bridge.clone(),
             transport: transports(network).into_iter().next(),
         });
-        let mut found = Found {
+        let mut found = AdoptionCandidate {
             plugin: self.plugin,
             label: first.label.clone(),
             name: self.name.clone(),
@@ -173,7 +179,8 @@ impl Finder<'_> {
         found
     }
 
-    fn check_keys(&self, found: &mut Found) {
+    /// Reports the plugin's settings that are invalid or unsupported, or differ between pools.
+    fn check_keys(&self, found: &mut AdoptionCandidate) {
         if found.is_encrypted {
             found.problems.push("it is encrypted, which is not supported yet".into());
         }
@@ -197,7 +204,8 @@ impl Finder<'_> {
         }
     }
 
-    fn check_parts(&self, found: &mut Found) {
+    /// Reports pools that were not asked for or lack a single transport, and hosts that do not answer.
+    fn check_parts(&self, found: &mut AdoptionCandidate) {
         for (pool, network) in self.parts {
             let label = self.input.state.pool_label(*pool);
             if !self.input.asked.contains(pool) {
@@ -253,7 +261,7 @@ impl Finder<'_> {
     }
 
     /// The hosts to which a host has a tunnel of this network.
-    fn peers(&self, host: &Host, found: &mut Found) -> BTreeSet<HostId> {
+    fn peers(&self, host: &Host, found: &mut AdoptionCandidate) -> BTreeSet<HostId> {
         let mut peers = BTreeSet::new();
         for port in self.ports(host) {
             let option = |key| port.options.get(key).unwrap_or_default();
@@ -277,26 +285,31 @@ impl Finder<'_> {
         peers
     }
 
-    fn spec(&self, found: &mut Found) -> Option<AdoptionSpec> {
+    /// Infers the centers from the tunnels, and describes the adoption. `None` if the network has any
+    /// problem.
+    fn spec(&self, found: &mut AdoptionCandidate) -> Option<AdoptionSpec> {
         let hosts: Vec<&Host> = self.hosts().collect();
         let mut tunnels: BTreeSet<(HostId, HostId)> = BTreeSet::new();
         for host in &hosts {
             tunnels.extend(self.peers(host, found).into_iter().map(|peer| (host.id, peer)));
         }
-        let Centers { root, shape, centers } = match star::middle(&hosts, &tunnels, found.preferred_center) {
-            Ok(middle) => middle,
-            Err(Stars::Empty) => {
-                found.problems.push("no host of its pools has its transport".into());
-                return None;
-            }
-            Err(Stars::None(links)) => {
-                let label = |host: &HostId| self.input.state.host_label(*host);
-                let links: Vec<String> =
-                    links.iter().map(|(one, other)| format!("{} - {}", label(one), label(other))).collect();
-                found.problems.push(format!("its tunnels do not form a star: {}", links.join(", ")));
-                return None;
-            }
-        };
+        let Centers { root, shape, centers } =
+            match star::infer_centers(&hosts, &tunnels, found.preferred_center) {
+                Ok(centers) => centers,
+                Err(NoCenters::NoHosts) => {
+                    found.problems.push("no host of its pools has its transport".into());
+                    return None;
+                }
+                Err(NoCenters::NotAStar(links)) => {
+                    let label = |host: &HostId| self.input.state.host_label(*host);
+                    let links: Vec<String> = links
+                        .iter()
+                        .map(|(one, other)| format!("{} - {}", label(one), label(other)))
+                        .collect();
+                    found.problems.push(format!("its tunnels do not form a star: {}", links.join(", ")));
+                    return None;
+                }
+            };
         if shape == Shape::OneStar {
             found.notes.push("one star over the hosts of all pools, as it is now".into());
         }
@@ -332,7 +345,7 @@ impl Finder<'_> {
     }
 
     /// The network's MTU, limited to what its transports can carry.
-    fn mtu(&self, encapsulation: Encapsulation, hosts: &[&Host], found: &mut Found) -> u16 {
+    fn mtu(&self, encapsulation: Encapsulation, hosts: &[&Host], found: &mut AdoptionCandidate) -> u16 {
         let asked = u16::try_from(found.mtu).unwrap_or(u16::MAX);
         let carried = hosts.iter().filter_map(|host| self.transport(host));
         let carried = carried
@@ -349,7 +362,7 @@ impl Finder<'_> {
     }
 
     /// Applies the adoption to a copy of the state, and compares the hosts with their new targets.
-    fn predict(&self, after: &mut NetworkState, spec: AdoptionSpec, found: &mut Found) {
+    fn predict(&self, after: &mut NetworkState, spec: AdoptionSpec, found: &mut AdoptionCandidate) {
         let operation = Operation::AdoptNetworks { networks: vec![spec.clone()] };
         let mut tried = after.clone();
         let command = Command { caller: None, request: None, at: tried.clock(), operation };
@@ -400,7 +413,7 @@ fn vni(text: Option<&str>) -> Option<Vni> {
     Vni::new(text?.parse().ok()?)
 }
 
-/// The transports of its tunnels in the pool; exactly one in a valid network.
+/// The transports of a network's tunnels in one pool; exactly one in a valid network.
 fn transports(network: &PluginNetwork) -> Vec<TransportName> {
     let found: BTreeSet<&TransportName> =
         network.tunnels.values().filter_map(|tunnel| tunnel.transport.as_ref()).collect();

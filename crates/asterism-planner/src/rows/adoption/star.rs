@@ -9,26 +9,25 @@ use asterism_model::{Host, HostId, PoolId, Shape};
 pub(super) struct Centers {
     pub root: HostId,
     pub shape: Shape,
-    /// One for each pool that has hosts; the root is one of them.
+    /// The center of each pool that has hosts. The root is one of them.
     pub centers: BTreeMap<PoolId, HostId>,
 }
 
 /// Why no centers were found.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Stars {
-    /// There are no hosts.
-    Empty,
-    /// These links do not form a star.
-    None(Vec<(HostId, HostId)>),
+pub(super) enum NoCenters {
+    NoHosts,
+    /// The links between the hosts, which form neither a star nor a star of stars.
+    NotAStar(Vec<(HostId, HostId)>),
 }
 
 /// Finds the centers of these hosts. `tunnels` are tunnel ends, from a host to a peer; a link needs both
 /// ends. If several hosts qualify, the preferred one is chosen, else the first.
-pub(super) fn middle(
+pub(super) fn infer_centers(
     hosts: &[&Host],
     tunnels: &BTreeSet<(HostId, HostId)>,
     preferred: Option<HostId>,
-) -> Result<Centers, Stars> {
+) -> Result<Centers, NoCenters> {
     let links: Vec<(HostId, HostId)> = tunnels
         .iter()
         .filter(|(one, other)| one < other && tunnels.contains(&(*other, *one)))
@@ -42,9 +41,9 @@ pub(super) fn middle(
     let pool_of = |host: HostId| hosts.iter().find(|it| it.id == host).map(|it| it.pool);
     let Some(root) = center(&all, &links, preferred) else {
         if all.is_empty() {
-            return Err(Stars::Empty);
+            return Err(NoCenters::NoHosts);
         }
-        return star_of_stars(&pools, &links, preferred).ok_or(Stars::None(links));
+        return star_of_stars(&pools, &links, preferred).ok_or(NoCenters::NotAStar(links));
     };
     let own_pool = pool_of(root);
     let others = pools.iter().filter(|(pool, _)| Some(**pool) != own_pool);
@@ -66,7 +65,7 @@ fn center(hosts: &[HostId], links: &[(HostId, HostId)], preferred: Option<HostId
     wanted.or_else(|| able.next()).copied()
 }
 
-/// A star in each pool, whose centers form a star.
+/// Finds the centers if the links form a star in each pool, and a star between the centers of these.
 fn star_of_stars(
     pools: &BTreeMap<PoolId, Vec<HostId>>,
     links: &[(HostId, HostId)],

@@ -113,7 +113,7 @@ impl Place {
         }
     }
 
-    fn find(&self) -> Vec<Found> {
+    fn find(&self) -> Vec<AdoptionCandidate> {
         find(&AdoptionInput {
             state: &self.state,
             pools: self.pools.iter().map(|(id, pool)| (*id, pool)).collect(),

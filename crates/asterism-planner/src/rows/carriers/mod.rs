@@ -16,25 +16,25 @@ use asterism_model::{
 use crate::rows::target::Targets;
 
 impl Targets<'_> {
-    /// The carriers of a host, by their numbers in its database.
+    /// The bridges that hold a host's carriers, by the network id that each has in the host's database.
     pub fn carriers(&self, host: HostId) -> BTreeMap<NetworkId, TargetBridge> {
         let state = self.members().state();
         let Some(host) = self.members().get(host) else { return BTreeMap::new() };
         // Two hosts have several carriers if their networks use different transports.
-        let mut ways: BTreeMap<(Encapsulation, HostId), BTreeSet<_>> = BTreeMap::new();
+        let mut address_pairs: BTreeMap<(Encapsulation, HostId), BTreeSet<_>> = BTreeMap::new();
         for network in state.tunnel_owners_at(host.id).filter(|it| it.is_encrypted && it.spans(host)) {
             for peer in self.members().of_network(network).filter(|peer| peer.id != host.id) {
                 if let (Some(near), Some(far)) = (network.transport_of(host), network.transport_of(peer)) {
                     let addresses = (near.address, far.address);
-                    ways.entry((network.encapsulation, peer.id)).or_default().insert(addresses);
+                    address_pairs.entry((network.encapsulation, peer.id)).or_default().insert(addresses);
                 }
             }
         }
         let mut bridges = BTreeMap::new();
-        for ((encapsulation, peer), addresses) in ways {
-            let Some(protection) = self.introduction(host, peer) else { continue };
-            for (place, (local_ip, remote_ip)) in (0..).zip(addresses) {
-                let network = carrier_network(encapsulation, place);
+        for ((encapsulation, peer), addresses) in address_pairs {
+            let Some(protection) = self.carrier_protection(host, peer) else { continue };
+            for (index, (local_ip, remote_ip)) in (0..).zip(addresses) {
+                let network = carrier_network(encapsulation, index);
                 let name = tunnel_name(network, peer);
                 let tunnel = Tunnel {
                     out_key: None,
@@ -70,7 +70,7 @@ impl Targets<'_> {
     }
 
     /// How two hosts of an encrypted network authenticate each other.
-    fn introduction(&self, host: &Host, peer: HostId) -> Option<Protection> {
+    fn carrier_protection(&self, host: &Host, peer: HostId) -> Option<Protection> {
         match host.authentication()? {
             Authentication::Keys => {
                 self.members().state().tunnel_secret().map(|it| Protection::Carrier(it.id()))

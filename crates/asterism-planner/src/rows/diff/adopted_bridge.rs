@@ -9,15 +9,16 @@ use asterism_model::{
     PortRole, RowUuid, TargetBridge, TargetPort,
 };
 
-use super::{Conflict, Differ};
+use super::{Conflict, HostDiffer};
 
-impl Differ<'_> {
-    /// A bridge that is ours already.
+impl HostDiffer<'_> {
+    /// Compares an adopted bridge that already has our mark. Once its tunnels are complete, removes stray
+    /// ports, or hands the bridge back if the network is being released.
     pub(super) fn compare_adopted(&mut self, uuid: RowUuid, bridge: &ObservedBridge, target: &TargetBridge) {
         let Some(adoption) = &target.adoption else { return };
         let before = self.result.diff.len();
         self.claim_ports(uuid, bridge, target);
-        if self.result.diff.len() != before || self.is_waiting(bridge, target) {
+        if self.result.diff.len() != before || self.lacks_tunnels(bridge, target) {
             return;
         }
         if adoption.is_releasing {
@@ -37,7 +38,7 @@ impl Differ<'_> {
     }
 
     /// Whether the host still lacks some of its tunnels.
-    fn is_waiting(&self, bridge: &ObservedBridge, target: &TargetBridge) -> bool {
+    fn lacks_tunnels(&self, bridge: &ObservedBridge, target: &TargetBridge) -> bool {
         let Some(adoption) = &target.adoption else { return false };
         let shown: usize = bridge.ports.values().map(|port| port.interfaces.len()).sum();
         shown < adoption.tunnels.len()
@@ -87,7 +88,7 @@ impl Differ<'_> {
     fn claim_ports(&mut self, uuid: RowUuid, bridge: &ObservedBridge, target: &TargetBridge) {
         let mut rest = target.clone();
         for (name, port) in &target.ports {
-            let Some((row, seen, tunnel)) = plugins(bridge, port) else { continue };
+            let Some((row, seen, tunnel)) = matching_plugin_port(bridge, port) else { continue };
             self.result.scope.add(target.network);
             self.result.diff.claim_ports.push(PortClaim {
                 bridge: uuid,
@@ -98,12 +99,13 @@ impl Differ<'_> {
                 is_protected: port.role == PortRole::Uplink,
                 tunnel: tunnel.clone(),
             });
-            // Its other members are added to it when it is ours.
+            // The port gets its other members in a later diff, when it is ours.
             rest.ports.remove(name);
         }
         self.compare_ports(uuid, bridge, &rest);
     }
 
+    /// Hands a bridge and its tunnels back to the plugin.
     fn release(&mut self, uuid: RowUuid, bridge: &ObservedBridge, target: &TargetBridge) {
         let Some(adoption) = &target.adoption else { return };
         let ports = bridge.ports.iter().filter_map(|(port_uuid, port)| {
@@ -127,7 +129,7 @@ impl Differ<'_> {
         self.result.diff.release_bridges.push(release);
     }
 
-    /// An adopted bridge that no target wants: our ports go, and then our mark.
+    /// Clears an adopted bridge that no target wants: first our ports, and in a later diff our mark.
     pub(super) fn clear_adopted(
         &mut self,
         uuid: RowUuid,
@@ -146,7 +148,7 @@ impl Differ<'_> {
 
 /// The plugin's port that contains a tunnel of this port, and that tunnel. `None` if one of our ports already
 /// contains such a tunnel.
-fn plugins<'a>(
+fn matching_plugin_port<'a>(
     bridge: &'a ObservedBridge,
     port: &'a TargetPort,
 ) -> Option<(RowUuid, &'a PluginPort, &'a asterism_model::Tunnel)> {

@@ -3,11 +3,11 @@
 
 use asterism_model::{HostTarget, Tunnel, target::is_carrier_network};
 
-use super::{Conflict, Differ};
+use super::{Conflict, HostDiffer};
 
-impl Differ<'_> {
-    /// The target without such carriers.
-    pub(super) fn leave_to_others(&mut self, target: &HostTarget) -> HostTarget {
+impl HostDiffer<'_> {
+    /// The target without the carriers whose paths other software encrypts. Each is reported as a conflict.
+    pub(super) fn without_foreign_encrypted_paths(&mut self, target: &HostTarget) -> HostTarget {
         let mut left = target.clone();
         let (observed, conflicts) = (self.observed, &mut self.result.conflicts);
         let whose = |tunnel: &Tunnel| {

@@ -1,6 +1,7 @@
 //! The parts of a comparison that concern only [firewalls](asterism_model::firewall_rows).
 //!
-//! Picture and target are split into the two bridges, which are then compared like any others.
+//! A network with a firewall has one bridge for its VMs and one for its tunnels. Picture and target are split
+//! into these two bridges, which are then compared like any others.
 
 use std::{borrow::Cow, collections::BTreeMap};
 
@@ -10,11 +11,12 @@ use asterism_model::{
     firewall_rows::{ControllerChange, ControllerStep, datapath_id, tunnel_bridge_name},
 };
 
-use super::{Conflict, Differ};
+use super::{Conflict, HostDiffer};
 use crate::{base::scope::Scope, evidence::picture::same_datapath};
 
-/// The picture with each bridge of these networks by itself.
-pub(super) fn split<'a>(scope: &Scope, observed: &'a ObservedHost) -> Cow<'a, ObservedHost> {
+/// The picture in which each network in `scope` that has a firewall shows its two bridges separately: the
+/// bridge of its VMs, and its tunnel bridge.
+pub(super) fn split_picture<'a>(scope: &Scope, observed: &'a ObservedHost) -> Cow<'a, ObservedHost> {
     let mut split = Cow::Borrowed(observed);
     if observed.firewalls.iter().any(|(network, it)| it.tunnel_bridge.is_some() && scope.contains(*network)) {
         split.to_mut().split_bridges(|network| scope.contains(network));
@@ -22,8 +24,9 @@ pub(super) fn split<'a>(scope: &Scope, observed: &'a ObservedHost) -> Cow<'a, Ob
     split
 }
 
-impl Differ<'_> {
-    /// Removes from the target what the host can't have now.
+impl HostDiffer<'_> {
+    /// Removes the firewalls from the target that the host can't have: its switch is too old, or its pool has
+    /// not created the bridge yet.
     pub(super) fn leave_out_firewalls(&mut self, target: &mut HostTarget) {
         let version = self.observed.ovs_version.as_deref().and_then(|it| it.parse::<OvsVersion>().ok());
         for bridge in target.bridges.values_mut().filter(|bridge| bridge.firewall.is_some()) {
@@ -31,7 +34,8 @@ impl Differ<'_> {
                 let (network, name) = (bridge.network, bridge.name.clone());
                 self.result.conflicts.insert(Conflict::NoFirewall { network, name });
                 bridge.firewall = None;
-            } else if bridge.owner != BridgeOwner::Ours && self.shown(bridge.network, &bridge.name).is_none()
+            } else if bridge.owner != BridgeOwner::Ours
+                && self.observed_bridge(bridge.network, &bridge.name).is_none()
             {
                 bridge.firewall = None;
             }
@@ -68,11 +72,12 @@ impl Differ<'_> {
         let split = own.map(|vms| {
             let (network, ports) = (vms.network, std::mem::take(&mut vms.ports));
             // Patch ports work only within one datapath, and a pool chooses that of its bridge.
-            let datapath = match self.shown(network, &vms.name).filter(|it| it.owner != BridgeOwner::Ours) {
-                Some(it) if same_datapath(&it.datapath_type, Datapath::Netdev) => Datapath::Netdev,
-                Some(_) => Datapath::System,
-                None => vms.datapath,
-            };
+            let datapath =
+                match self.observed_bridge(network, &vms.name).filter(|it| it.owner != BridgeOwner::Ours) {
+                    Some(it) if same_datapath(&it.datapath_type, Datapath::Netdev) => Datapath::Netdev,
+                    Some(_) => Datapath::System,
+                    None => vms.datapath,
+                };
             let (name, owner) = (tunnel_bridge_name(network), BridgeOwner::Ours);
             let tunnels =
                 TargetBridge { name, owner, datapath, ports, adoption: None, firewall: None, ..vms.clone() };
@@ -101,7 +106,8 @@ impl Differ<'_> {
         self.drop_bridge(uuid, network, bridge);
     }
 
-    /// Runs after the bridges were compared.
+    /// Compares the OpenFlow controller, datapath id and fail mode of each bridge with what its firewall
+    /// needs. Runs after the bridges were compared.
     pub(super) fn compare_controllers(&mut self, scope: &Scope, target: &HostTarget) {
         let observed = self.observed;
         for (&network, bridge) in &target.bridges {
@@ -114,8 +120,8 @@ impl Differ<'_> {
             let is_right = shown.is_some_and(|it| {
                 (&it.controller, it.datapath_id, it.is_secure) == (&controller, Some(datapath_id), is_secure)
             });
-            if !is_right && self.will_have(network, &bridge.name) {
-                self.push_step(
+            if !is_right && self.will_have_bridge(network, &bridge.name) {
+                self.push_controller_step(
                     network,
                     &bridge.name,
                     ControllerStep::Attach { controller, datapath_id, is_secure },
@@ -132,24 +138,25 @@ impl Differ<'_> {
             // A released bridge would keep its flows.
             self.result.diff.release_bridges.retain(|release| release.network != network);
             if shown.controller.is_some() || shown.datapath_id.is_some() || !shown.is_secure {
-                self.push_step(network, &bridge.name, ControllerStep::Detach);
+                self.push_controller_step(network, &bridge.name, ControllerStep::Detach);
             } else if !observed.lags {
-                self.push_step(network, &bridge.name, ControllerStep::Release);
+                self.push_controller_step(network, &bridge.name, ControllerStep::Release);
             }
         }
     }
 
     /// Whether a wanted bridge exists after the transaction.
-    pub(super) fn will_have(&self, network: NetworkId, name: &str) -> bool {
-        self.shown(network, name).is_some() || self.result.diff.add_bridges.iter().any(|it| it.name == name)
+    pub(super) fn will_have_bridge(&self, network: NetworkId, name: &str) -> bool {
+        self.observed_bridge(network, name).is_some()
+            || self.result.diff.add_bridges.iter().any(|it| it.name == name)
     }
 
-    fn shown(&self, network: NetworkId, name: &str) -> Option<&ObservedBridge> {
+    fn observed_bridge(&self, network: NetworkId, name: &str) -> Option<&ObservedBridge> {
         let mut bridges = self.observed.bridges.values().map(|bridge| &**bridge);
         bridges.find(|bridge| bridge.network == Some(network) && bridge.name == name)
     }
 
-    fn push_step(&mut self, network: NetworkId, name: &str, step: ControllerStep) {
+    fn push_controller_step(&mut self, network: NetworkId, name: &str, step: ControllerStep) {
         self.result.scope.add(network);
         self.result.diff.change_controllers.push(ControllerChange {
             network,

@@ -9,20 +9,20 @@ use asterism_model::{
     trunk::is_trunk,
 };
 
-use super::{Conflict, Differ};
+use super::{Conflict, HostDiffer};
 use crate::{base::scope::Scope, evidence::gateway::locate};
 
-/// Where the patch of some tunnels leads, by the networks that use them.
-pub(super) type Places = BTreeMap<NetworkId, VlanPlace>;
+/// The VLANs that the patch of one network or trunk leads to, by the network whose gateway each is.
+pub(super) type VlanPlaces = BTreeMap<NetworkId, VlanPlace>;
 
-impl Differ<'_> {
+impl HostDiffer<'_> {
     /// Finds the VLANs of each patch in the target, and removes the patches that have none.
-    pub(super) fn locate_vlans(&self, target: &mut HostTarget) -> BTreeMap<NetworkId, Places> {
+    pub(super) fn locate_vlans(&self, target: &mut HostTarget) -> BTreeMap<NetworkId, VlanPlaces> {
         let mut by_owner = BTreeMap::new();
         for bridge in target.bridges.values_mut().filter(|bridge| !bridge.vlans.is_empty()) {
             let place =
                 |wanted: &TargetVlan| Some((wanted.network, locate(wanted, self.observed).ok()?.place));
-            let places = Places::from_iter(bridge.vlans.iter().filter_map(place));
+            let places = VlanPlaces::from_iter(bridge.vlans.iter().filter_map(place));
             if places.is_empty() {
                 bridge.ports.values_mut().for_each(|port| port.has_patch = false);
                 bridge.ports.retain(|_, port| port.members() > 0);
@@ -33,12 +33,13 @@ impl Differ<'_> {
         by_owner
     }
 
-    /// Runs after the bridges were compared: a VLAN port exists only together with the bridge of its tunnels.
+    /// Compares the ports that lead to gateways' VLANs. Runs after the bridges were compared: a VLAN port
+    /// exists only together with the bridge of its tunnels.
     pub(super) fn compare_vlans(
         &mut self,
         scope: &Scope,
         target: &HostTarget,
-        mut wanted: BTreeMap<NetworkId, Places>,
+        mut wanted: BTreeMap<NetworkId, VlanPlaces>,
     ) {
         for conflict in &self.result.conflicts {
             if let Conflict::BridgeAwaited { network, .. } | Conflict::BridgeNameTaken { network, .. } =
@@ -52,7 +53,7 @@ impl Differ<'_> {
         self.compare_vlan_ports(scope, wanted.into_values().flatten().collect());
     }
 
-    fn compare_vlan_ports(&mut self, scope: &Scope, mut wanted: Places) {
+    fn compare_vlan_ports(&mut self, scope: &Scope, mut wanted: VlanPlaces) {
         for (network, VlanPort { port, place }) in &self.observed.vlan_ports {
             if wanted.get(network) == Some(place) {
                 wanted.remove(network);
@@ -63,14 +64,14 @@ impl Differ<'_> {
                 self.result.diff.remove_ports.push(PortRemoval { bridge, bridge_name, port: *port, name });
             }
         }
-        wanted.retain(|network, place| !self.is_moving(*network, place));
+        wanted.retain(|network, place| !self.is_vlan_port_moving(*network, place));
         wanted.keys().for_each(|network| self.result.scope.add(*network));
         self.result.diff.add_vlan_ports.extend(wanted);
     }
 
     /// Whether the switch may still have the VLAN port in another bridge. If it removed and added the port in
     /// one step, it would often leave the patch unconnected.
-    fn is_moving(&self, network: NetworkId, place: &VlanPlace) -> bool {
+    fn is_vlan_port_moving(&self, network: NetworkId, place: &VlanPlace) -> bool {
         let name = vlan_port_name(network);
         let mut ports = self.observed.bridges.values().flat_map(|bridge| bridge.ports.values());
         match self.result.diff.remove_ports.iter().find(|removal| removal.name == name) {

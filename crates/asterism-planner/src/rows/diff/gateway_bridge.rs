@@ -10,15 +10,15 @@ use asterism_model::{
     gateway_bridge::{BranchId, GatewayBridgeChange, TrunkGateways, gateway_bridge_name},
 };
 
-use super::{Conflict, Differ, gateway::Places};
+use super::{Conflict, HostDiffer, gateway::VlanPlaces};
 use crate::{base::scope::Scope, evidence::picture::same_datapath};
 
-impl Differ<'_> {
+impl HostDiffer<'_> {
     pub(super) fn compare_gateway_bridges(
         &mut self,
         scope: &Scope,
         target: &HostTarget,
-        mut wanted: BTreeMap<NetworkId, Places>,
+        mut wanted: BTreeMap<NetworkId, VlanPlaces>,
     ) {
         let observed = self.observed;
         for (&trunk, shown) in observed.trunk_gateways.iter().filter(|(trunk, _)| scope.contains(**trunk)) {
@@ -39,7 +39,7 @@ impl Differ<'_> {
         }
     }
 
-    fn compare_branches(&mut self, trunk: NetworkId, shown: &TrunkGateways, mut wanted: Places) {
+    fn compare_branches(&mut self, trunk: NetworkId, shown: &TrunkGateways, mut wanted: VlanPlaces) {
         for (member, branch) in &shown.branches {
             let place = branch.patch.and(branch.vlan_port.as_ref()).map(|port| &port.place);
             if wanted.remove(member).is_none_or(|wanted| place != Some(&wanted)) {
@@ -64,7 +64,7 @@ impl Differ<'_> {
     }
 
     fn drop_gateway_bridge(&mut self, trunk: NetworkId, shown: &TrunkGateways) {
-        self.compare_branches(trunk, shown, Places::new());
+        self.compare_branches(trunk, shown, VlanPlaces::new());
         let Some(bridge) = &shown.bridge else { return };
         if bridge.foreign_ports == 0 {
             self.change_gateway_bridge(trunk, GatewayBridgeChange::RemoveBridge { trunk, row: bridge.row });

@@ -2,9 +2,9 @@
 
 use asterism_model::{HostTarget, ObservedBridge, ObservedPort, PortRole, TargetPort};
 
-use super::{Conflict, Differ};
+use super::{Conflict, HostDiffer};
 
-impl Differ<'_> {
+impl HostDiffer<'_> {
     /// Removes the direct tunnels from the target of a host without protected ports, where they would form
     /// loops.
     pub(super) fn leave_out_meshes(&mut self, target: &mut HostTarget) {

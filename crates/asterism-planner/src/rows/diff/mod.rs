@@ -1,9 +1,10 @@
 //! Compares target and observed rows of a host.
 //!
-//! It changes only rows with our key, except on the bridge of an adopted network, and for `forward-bpdu` and
-//! the firewall on a bridge that a pool made for us. A row that differs is changed in place; no row is
-//! removed to be added again unchanged. A port is identified by its tunnels, not by its name. Where a foreign
-//! row prevents a change, the diff omits the change and reports a [`Conflict`].
+//! A diff changes only rows with our key (the mark of Asterism's rows), except on the bridge of an adopted
+//! network, and for `forward-bpdu` and the firewall on a bridge that a pool made for us. A row that differs
+//! is changed in place; no row is removed to be added again unchanged. A port is identified by its tunnels,
+//! not by its name. Where a foreign row prevents a change, the diff omits the change and reports a
+//! [`Conflict`].
 
 use std::{
     borrow::Cow,
@@ -18,7 +19,7 @@ use asterism_model::{
 };
 
 use crate::{base::scope::Scope, evidence::picture::same_datapath};
-use matching::Matches;
+use matching::PortMatches;
 
 mod adopted_bridge;
 mod carriers;
@@ -30,7 +31,7 @@ mod mesh;
 mod trunk;
 mod vlan_probe;
 
-/// The necessary changes, and those that are impossible.
+/// The result of comparing a host with its target: the necessary changes, and those that are impossible.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Difference {
     pub diff: HostDiff,
@@ -42,27 +43,30 @@ pub struct Difference {
 /// A part of the target that a foreign row prevents, or a row of ours that foreign rows use.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum Conflict {
-    /// The host can't carry the network.
+    /// A foreign row has the name of the network's bridge, so the host can't carry the network.
     #[error("the bridge name {name} is taken by a row that is not Asterism's; rename or remove that row")]
     BridgeNameTaken { network: NetworkId, name: String },
-    /// The host can't carry the network yet.
+    /// The host's pool has not created the bridge, so the host can't carry the network yet.
     #[error("bridge {name} is missing: its pool has not connected the host to the network yet")]
     BridgeAwaited { network: NetworkId, name: String },
     /// The host can't carry the network.
     #[error(
         "its Open vSwitch has no protected ports, which the mesh on bridge {name} needs; upgrade it to 2.7 or later"
     )]
+    /// A mesh would form loops without protected ports, so the host can't carry the network.
     NoProtectedPorts { network: NetworkId, name: String },
     /// The host can't carry the network.
     #[error(
         "its Open vSwitch has no QinQ, which bridge {name} needs to share tunnels; upgrade it to 2.8 or later"
     )]
+    /// Shared tunnels need QinQ (802.1ad), so the host can't carry the network.
     NoQinq { network: NetworkId, name: String },
     /// The host carries the network without rules.
     #[error(
         "its Open vSwitch is too old for the firewall of bridge {name}; upgrade it to {} or later",
         OvsVersion::OLDEST
     )]
+    /// The switch is too old for firewalls. The host carries the network without rules.
     NoFirewall { network: NetworkId, name: String },
     #[error("the interface name {name} is taken by a row that is not Asterism's; rename or remove that row")]
     InterfaceNameTaken { network: NetworkId, name: String },
@@ -104,8 +108,8 @@ pub fn diff(target: &HostTarget, observed: &ObservedHost) -> Difference {
 /// compared only with [`Scope::All`]. `max-revalidator` is compared with any scope, so that it comes with a
 /// host's first network and goes with its last.
 pub fn diff_within(scope: &Scope, target: &HostTarget, observed: &ObservedHost) -> Difference {
-    let observed = &*firewall::split(scope, observed);
-    let mut differ = Differ {
+    let observed = &*firewall::split_picture(scope, observed);
+    let mut differ = HostDiffer {
         observed,
         result: Difference {
             diff: HostDiff::empty(target.host, target.revision),
@@ -115,7 +119,7 @@ pub fn diff_within(scope: &Scope, target: &HostTarget, observed: &ObservedHost) 
     };
     let mut target = Cow::Borrowed(target);
     if !observed.encrypted_by_others.is_empty() {
-        target = Cow::Owned(differ.leave_to_others(&target));
+        target = Cow::Owned(differ.without_foreign_encrypted_paths(&target));
     }
     if observed.lacks_protected_ports {
         differ.leave_out_meshes(target.to_mut());
@@ -128,7 +132,7 @@ pub fn diff_within(scope: &Scope, target: &HostTarget, observed: &ObservedHost) 
     let has_patches = target.bridges.values().any(|bridge| !bridge.vlans.is_empty());
     let vlans = if has_patches { differ.locate_vlans(target.to_mut()) } else { BTreeMap::new() };
     let tunnel_bridges = if has_firewalls { differ.split_target(target.to_mut()) } else { BTreeMap::new() };
-    differ.run(scope, &target, tunnel_bridges);
+    differ.compare_bridges(scope, &target, tunnel_bridges);
     differ.compare_controllers(scope, &target);
     differ.compare_vlans(scope, &target, vlans);
     differ.compare_probes(scope, &target);
@@ -137,13 +141,16 @@ pub fn diff_within(scope: &Scope, target: &HostTarget, observed: &ObservedHost) 
     differ.result
 }
 
-struct Differ<'a> {
+/// The working state of one comparison. Each file of this folder adds the methods for one kind of row.
+struct HostDiffer<'a> {
     observed: &'a ObservedHost,
     result: Difference,
 }
 
-impl Differ<'_> {
-    fn run(
+impl HostDiffer<'_> {
+    /// Compares each observed bridge in `scope` with its target, removes the unwanted ones, and adds the
+    /// missing ones.
+    fn compare_bridges(
         &mut self,
         scope: &Scope,
         target: &HostTarget,
@@ -188,6 +195,7 @@ impl Differ<'_> {
         }
     }
 
+    /// Compares the settings of a bridge, without its ports.
     fn compare_bridge(&mut self, uuid: RowUuid, bridge: &ObservedBridge, target: &TargetBridge) {
         let empty = || BridgeChange::none(uuid, "");
         let (wanted, datapath) = (target.forwards_bpdus, self.datapath_of(target));
@@ -218,7 +226,7 @@ impl Differ<'_> {
     }
 
     fn compare_ports(&mut self, uuid: RowUuid, bridge: &ObservedBridge, target: &TargetBridge) {
-        let matches = Matches::of(bridge, target, &self.observed.foreign_names);
+        let matches = PortMatches::of(bridge, target, &self.observed.foreign_names);
         let pairs = || bridge.ports.iter().zip(&matches.targets);
         let joins_vlan = self.joins_vlan(bridge, target);
         for ((port_uuid, port), wanted) in pairs() {
@@ -241,7 +249,7 @@ impl Differ<'_> {
         let staying = pairs().filter(|(_, wanted)| wanted.is_some());
         let mut names = staying.map(|((_, port), _)| port.name.clone()).collect();
         for port in matches.missing {
-            if let Some(port) = self.free_port(target.network, port, &mut names) {
+            if let Some(port) = self.port_with_free_names(target.network, port, &mut names) {
                 let addition = PortAddition {
                     bridge: uuid,
                     bridge_name: bridge.name.clone(),
@@ -254,6 +262,7 @@ impl Differ<'_> {
         }
     }
 
+    /// Compares a port with its target. With `forgets`, the port must also clear its learned addresses.
     fn compare_port(
         &mut self,
         uuid: RowUuid,
@@ -268,7 +277,7 @@ impl Differ<'_> {
         let is_there = |tunnel: &Tunnel| port.interfaces.values().any(|it| it.name == tunnel.name);
         let missing = target.tunnels.iter().filter(|tunnel| !is_there(tunnel));
         let missing: Vec<Tunnel> =
-            missing.filter(|tunnel| self.is_free(network, &tunnel.name)).cloned().collect();
+            missing.filter(|tunnel| self.check_name_is_free(network, &tunnel.name)).cloned().collect();
         let mut change = PortChange {
             port: uuid,
             name: String::new(),
@@ -282,7 +291,7 @@ impl Differ<'_> {
             primary: None,
             // A plain port is not a bond, whatever its columns say.
             mode: (port.mode == Some(BondMode::Other) && target.members() > 1).then_some(BondMode::Backup),
-            remove_interfaces: superfluous(port, target),
+            remove_interfaces: surplus_interfaces(port, target),
             add_tunnels: missing,
             adds_patch: false,
             announces: false,
@@ -302,7 +311,7 @@ impl Differ<'_> {
         }
     }
 
-    /// Returns whether a tunnel gets another key.
+    /// Corrects the tunnels that a port keeps. Returns whether one of them gets another key.
     fn compare_interfaces(
         &mut self,
         port: &ObservedPort,
@@ -367,7 +376,7 @@ impl Differ<'_> {
     }
 
     fn add_bridges(&mut self, targets: Vec<&TargetBridge>) {
-        // Ours, but with a wrong key; they stay because others use them.
+        // Bridges with foreign ports stay, even those of ours with a wrong key. So their names are taken.
         let held: BTreeSet<&str> = self
             .observed
             .bridges
@@ -396,7 +405,7 @@ impl Differ<'_> {
             }
             let mut names = BTreeSet::new();
             let ports = target.ports.values();
-            let ports = ports.filter_map(|port| self.free_port(target.network, port, &mut names));
+            let ports = ports.filter_map(|port| self.port_with_free_names(target.network, port, &mut names));
             let ports = ports.map(|port| (port.name.clone(), port)).collect();
             let bridge = TargetBridge { ports, datapath: self.datapath_of(target), ..target.clone() };
             self.result.scope.add(target.network);
@@ -404,15 +413,20 @@ impl Differ<'_> {
         }
     }
 
-    /// The port without interfaces whose names foreign rows use, under a free name.
-    fn free_port(
+    /// The port as it can be added: without tunnels whose names foreign rows use, and under a name that is
+    /// not in `names` or foreign. `None` if no member remains.
+    fn port_with_free_names(
         &mut self,
         network: NetworkId,
         port: &TargetPort,
         names: &mut BTreeSet<CompactString>,
     ) -> Option<TargetPort> {
-        let tunnels: Vec<Tunnel> =
-            port.tunnels.iter().filter(|tunnel| self.is_free(network, &tunnel.name)).cloned().collect();
+        let tunnels: Vec<Tunnel> = port
+            .tunnels
+            .iter()
+            .filter(|tunnel| self.check_name_is_free(network, &tunnel.name))
+            .cloned()
+            .collect();
         let is_taken = |name: &str| names.contains(name) || self.observed.foreign_names.contains(name);
         let others = (1..).map(|number: u32| format!("{}.{number}", port.name).into());
         let name = [port.name.clone()].into_iter().chain(others).find(|name| !is_taken(name))?;
@@ -422,8 +436,8 @@ impl Differ<'_> {
         })
     }
 
-    /// Whether no foreign row has this interface name.
-    fn is_free(&mut self, network: NetworkId, name: &str) -> bool {
+    /// Whether no foreign row has this interface name. Reports a conflict if one has.
+    fn check_name_is_free(&mut self, network: NetworkId, name: &str) -> bool {
         let is_free = !self.observed.foreign_names.contains(name);
         if !is_free {
             let conflict = Conflict::InterfaceNameTaken { network, name: name.to_owned() };
@@ -434,7 +448,7 @@ impl Differ<'_> {
 }
 
 /// The interfaces to remove from a port.
-fn superfluous(port: &ObservedPort, target: &TargetPort) -> Vec<(RowUuid, String)> {
+fn surplus_interfaces(port: &ObservedPort, target: &TargetPort) -> Vec<(RowUuid, String)> {
     let is_wanted = |name: &str| target.tunnels.iter().any(|tunnel| tunnel.name == name);
     let unwanted = port.interfaces.iter().filter(|(_, interface)| !is_wanted(&interface.name));
     unwanted.map(|(uuid, interface)| (*uuid, interface.name.to_string())).collect()

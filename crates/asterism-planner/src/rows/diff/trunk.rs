@@ -12,11 +12,12 @@ use asterism_model::{
     trunk::{Side, is_trunk},
 };
 
-use super::{Conflict, Differ};
+use super::{Conflict, HostDiffer};
 use crate::{base::scope::Scope, evidence::picture::same_datapath};
 
-impl Differ<'_> {
-    /// Patch ports work only within one datapath, and a XAPI pool chooses that of the members' bridges.
+impl HostDiffer<'_> {
+    /// The datapath that a bridge should use. A trunk follows the bridges of its members, whose datapath a
+    /// XAPI pool chooses, because patch ports work only within one datapath.
     pub(super) fn datapath_of(&self, bridge: &TargetBridge) -> Datapath {
         let mut of_pool =
             self.observed.pool_bridges.keys().filter_map(|row| self.observed.site_bridges.get(row));
@@ -26,7 +27,8 @@ impl Differ<'_> {
         bridge.datapath
     }
 
-    /// Runs after the bridges were compared, since a link needs two.
+    /// Removes wrong links and adds missing ones. Runs after the bridges were compared, since a link needs
+    /// both of its bridges.
     pub(super) fn compare_trunk_links(&mut self, scope: &Scope, target: &HostTarget) {
         let observed = self.observed;
         for (member, link) in observed.trunk_links.iter().filter(|(member, _)| scope.contains(**member)) {
@@ -45,14 +47,15 @@ impl Differ<'_> {
             let shown = observed.trunk_links.get(&network).and_then(|link| link.trunk);
             let Some(trunk) = bridge.trunk.filter(|trunk| shown != Some(*trunk)) else { continue };
             let has_bridges = if trunk == network {
-                self.will_have(network, &bridge.name) && self.will_have(network, &tunnel_bridge_name(network))
+                self.will_have_bridge(network, &bridge.name)
+                    && self.will_have_bridge(network, &tunnel_bridge_name(network))
             } else {
                 [network, trunk].iter().all(|id| bridges.contains(id))
             };
             if observed.qinq == Qinq::Missing && trunk != network {
                 self.result.conflicts.insert(Conflict::NoQinq { network, name: bridge.name.clone() });
             } else if has_bridges
-                && Side::BOTH.iter().all(|side| self.is_free(network, &side.name(network, trunk)))
+                && Side::BOTH.iter().all(|side| self.check_name_is_free(network, &side.name(network, trunk)))
             {
                 self.result.scope.add(network);
                 self.result.diff.add_trunk_links.push((network, trunk));

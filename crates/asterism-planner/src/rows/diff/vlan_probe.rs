@@ -10,10 +10,10 @@ use asterism_model::{
     vlan_probe::{ObservedProbe, PROBE_BRIDGE, ProbeChange, ProbeId},
 };
 
-use super::Differ;
+use super::HostDiffer;
 use crate::{base::scope::Scope, evidence::gateway::locate, evidence::picture::same_datapath};
 
-impl Differ<'_> {
+impl HostDiffer<'_> {
     pub(super) fn compare_probes(&mut self, scope: &Scope, target: &HostTarget) {
         let (observed, mut kept) = (self.observed, BTreeSet::new());
         for probes in target.bridges.values().filter_map(|bridge| bridge.probes.as_ref()) {
@@ -24,7 +24,7 @@ impl Differ<'_> {
             }
             for &peer in &probes.peers {
                 let id = ProbeId { network, peer };
-                if id.names().iter().all(|name| self.is_free(network, name)) {
+                if id.names().iter().all(|name| self.check_name_is_free(network, name)) {
                     kept.insert(id);
                     self.compare_probe(id, &vlan.place, probes.session(target.host, peer, vlan.place.tag));
                 }
@@ -47,7 +47,8 @@ impl Differ<'_> {
         }
     }
 
-    /// Returns whether the host has or gets the bridge, on the datapath of this VLAN.
+    /// Adds or repairs the probe bridge. Returns whether the host has or gets it on the datapath of this
+    /// VLAN.
     fn provide_probe_bridge(&mut self, network: NetworkId, place: &VlanPlace) -> bool {
         let observed = self.observed;
         let Some(site) = observed.site_bridges.get(&place.bridge) else { return false };
@@ -66,7 +67,9 @@ impl Differ<'_> {
             }
             Some(bridge) if bridge.is_secure && fits(&bridge.datapath_type) => return true,
             Some(bridge) => ProbeChange::RepairBridge { row: bridge.row, datapath_type },
-            None if self.is_free(network, PROBE_BRIDGE) => ProbeChange::AddBridge { datapath_type },
+            None if self.check_name_is_free(network, PROBE_BRIDGE) => {
+                ProbeChange::AddBridge { datapath_type }
+            }
             None => return false,
         };
         if self.result.diff.change_probes.is_empty() {

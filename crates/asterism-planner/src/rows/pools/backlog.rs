@@ -9,13 +9,16 @@ use crate::base::timing;
 /// The tunnels that a pool still has to create, plug or destroy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Backlog {
+    /// The number of outstanding calls, over all hosts.
     pub calls: u32,
+    /// The number of outstanding calls of the host that has most.
     longest_queue: u32,
     /// The moving average of a call's duration.
     pace: Option<Duration>,
 }
 
 impl Backlog {
+    /// The estimated time until the busiest host has run all its calls.
     pub fn time_left(&self) -> Duration {
         self.pace.unwrap_or(timing::XAPI_CALL) * self.longest_queue
     }
@@ -27,7 +30,7 @@ impl Backlog {
         self.longest_queue = queues.into_values().max().unwrap_or(0);
     }
 
-    pub(super) fn time(&mut self, call: &PoolCall, took: Duration) {
+    pub(super) fn record_duration(&mut self, call: &PoolCall, took: Duration) {
         if call.host().is_some() {
             self.pace = Some(self.pace.map_or(took, |pace| (pace * 3 + took) / 4));
         }
@@ -48,7 +51,7 @@ mod tests {
         backlog.count(calls.iter().chain([&PoolCall::SyncDatabase]));
         assert_eq!((backlog.calls, backlog.time_left()), (4, timing::XAPI_CALL * 3));
         for (call, seconds) in [(&calls[0], 2), (&PoolCall::SyncDatabase, 60), (&calls[3], 6)] {
-            backlog.time(call, Duration::from_secs(seconds));
+            backlog.record_duration(call, Duration::from_secs(seconds));
         }
         assert_eq!(backlog.time_left(), Duration::from_secs(9));
     }

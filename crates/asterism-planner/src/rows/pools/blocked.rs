@@ -4,10 +4,12 @@ use asterism_model::{PoolCall, XapiUuid};
 
 use super::Obstacle;
 
+/// The part of a pool that can't get its networks because of a failed call or an [`Obstacle`].
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Blocked {
-    /// Hosts that don't listen to us yet.
+    /// All hosts that don't accept our OVSDB connections yet.
     Silent,
+    /// One host, in all networks.
     Host(XapiUuid),
     /// All hosts, in the network of that name.
     Network(String),

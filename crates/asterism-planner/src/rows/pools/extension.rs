@@ -18,7 +18,8 @@ pub(crate) fn extension(state: &NetworkState, pool: PoolId, observed: &ObservedP
     })
 }
 
-/// An import creates no tunnels. A network with tunnels spanned the pool until an operator removed it.
+/// Whether the import of a VM brought the network to the pool. An import creates no tunnels. A network with
+/// tunnels spanned the pool until an operator removed it.
 fn came_with_vm(left: &Leftover<'_>) -> bool {
     left.network.tunnels.is_empty() && left.network.vms.values().any(|vm| vm.kind == VmKind::Vm)
 }

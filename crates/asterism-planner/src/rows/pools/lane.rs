@@ -22,9 +22,10 @@ use crate::base::{
 };
 
 /// This many consecutive failures count as persistent: their backoffs add up to about ten seconds.
-const LASTING: u32 = 3;
-/// The most concurrent calls that are not bound to a host.
-const TOGETHER: usize = 8;
+const PERSISTENT_FAILURES: u32 = 3;
+/// The most concurrent calls that are not bound to a host. With fewer, slow calls would sooner hold up the
+/// others. With more, the pool's master would have more to do at once.
+const MAX_POOL_WIDE_CALLS: usize = 8;
 
 /// The session with a pool's XAPI.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,38 +34,42 @@ pub enum PoolSession {
     Down { since: Tick, why: String },
 }
 
-/// A pool as the reconciler sees it.
+/// The reconciler's state for one XAPI pool: its session, its last picture, and its calls.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PoolLane {
     pub session: PoolSession,
-    /// How it is connected.
+    /// How the session connects to the pool's XAPI.
     access: XapiAccess,
     pub inventory: Option<Arc<PoolInventory>>,
+    /// What the pool's XAPI shows. `None` without a session.
     pub picture: Option<Arc<ObservedPool>>,
     pub(crate) settling: Settling,
+    /// Whether the pool has been compared with its target at least once.
     is_compared: bool,
-    calls: BTreeMap<PoolCall, Progress>,
+    calls: BTreeMap<PoolCall, CallProgress>,
+    /// The number of the last started call. The outcome of a call returns with its ticket.
     last_ticket: u64,
     pub obstacles: Vec<Obstacle>,
-    /// Without calls that have failed.
+    /// The calls that hosts still have to run, without those that have failed.
     pub backlog: Backlog,
     /// An inventory or an extension was proposed or refused; the next one waits until this time.
     pub(crate) reported_until: Option<Tick>,
     /// Since when the pool has shown our CA.
     pub(crate) authority_since: Option<Tick>,
-    /// Since when it has shown none.
+    /// Since when the pool has shown no CA.
     pub(crate) no_authority_since: Option<Tick>,
-    /// The CA that it was given over this lane.
+    /// The CA that this lane has installed in the pool.
     pub(crate) given_authority: Option<CertificateFingerprint>,
-    /// Whether it has refused the account, and the log does not know yet.
+    /// Whether the pool has refused the account, and the log does not know yet.
     pub(crate) is_refusal_due: bool,
     /// A trust report was proposed or refused; the next one waits until this time.
     pub(crate) trust_reported_until: Option<Tick>,
-    /// Hosts to which we had the pool copy its certificates since they last answered.
+    /// Silent hosts for which the pool was already asked to copy its certificates. A host leaves the set when
+    /// it answers.
     pub(crate) synced: BTreeSet<XapiUuid>,
     /// When to save the pool's database, after an object was created.
     save_at: Option<Tick>,
-    /// When it was written last.
+    /// When the last call to save the pool's database was started.
     saved: Option<Tick>,
     /// When to compare the pool again without a new picture.
     look_at: Option<Tick>,
@@ -72,33 +77,34 @@ pub struct PoolLane {
 
 /// The progress of a necessary call.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-struct Progress {
+struct CallProgress {
     state: CallState,
     /// Consecutive refusals and timeouts.
     failures: u32,
     /// How often the pool reported success without showing the effect.
-    unshown: u32,
+    successes_without_effect: u32,
     last_error: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 enum CallState {
+    /// The call may be started.
     #[default]
-    Due,
+    Ready,
     UnderWay {
         ticket: u64,
         deadline: Tick,
     },
-    /// The call succeeded after that picture. The next picture may predate the call; later ones show its
-    /// effect.
-    Looking {
+    /// The call succeeded when `picture` was the latest. The next picture may predate the call; later ones
+    /// show its effect.
+    AwaitingEffect {
         picture: u64,
         until: Tick,
     },
-    Pausing {
+    BackingOff {
         until: Tick,
         /// There was no answer, so other calls would fail too.
-        is_silence: bool,
+        is_unanswered: bool,
     },
 }
 
@@ -164,13 +170,16 @@ impl PoolLane {
         obstacles.chain(self.failing(PoolCall::is_awaited_by_hosts))
     }
 
-    /// The other calls that keep failing, such as removals.
+    /// The calls that keep failing but keep no host from a network, such as removals.
     pub fn stuck(&self) -> impl Iterator<Item = String> {
         self.failing(|call| !call.is_awaited_by_hosts())
     }
 
     fn failing(&self, is_selected: fn(&PoolCall) -> bool) -> impl Iterator<Item = String> {
-        let lasting = self.calls.iter().filter(move |(call, it)| is_selected(call) && it.failures >= LASTING);
+        let lasting = self
+            .calls
+            .iter()
+            .filter(move |(call, it)| is_selected(call) && it.failures >= PERSISTENT_FAILURES);
         lasting.filter_map(|(call, it)| Some(format!("{call}: {}", it.last_error.as_deref()?)))
     }
 
@@ -179,6 +188,7 @@ impl PoolLane {
         self.calls.iter().filter(|(_, it)| it.is_under_way()).map(|(call, _)| call.to_string())
     }
 
+    /// Takes a new picture of the pool. The session is up from then on.
     pub(crate) fn show(&mut self, inventory: Arc<PoolInventory>, picture: Arc<ObservedPool>, now: Tick) {
         if !matches!(self.session, PoolSession::Up { .. }) {
             self.session = PoolSession::Up { since: now };
@@ -188,14 +198,15 @@ impl PoolLane {
         self.given_authority.take_if(|_| picture.authority == ObservedAuthority::Other);
         let has_none = picture.authority == ObservedAuthority::Absent;
         self.no_authority_since = has_none.then(|| self.no_authority_since.unwrap_or(now));
-        if !self.picture.as_ref().is_some_and(|before| has_like_conditions(before, &picture)) {
-            self.calls.values_mut().for_each(Progress::end_pause);
+        if !self.picture.as_ref().is_some_and(|before| has_same_conditions(before, &picture)) {
+            self.calls.values_mut().for_each(CallProgress::end_backoff);
         }
         self.settling.follow(self.picture.as_deref(), &picture, now);
         self.inventory = Some(inventory);
         self.picture = Some(picture);
     }
 
+    /// Records that the session is down.
     pub(crate) fn lose(&mut self, why: String, now: Tick) {
         match &mut self.session {
             PoolSession::Up { .. } => self.session = PoolSession::Down { since: now, why },
@@ -207,7 +218,8 @@ impl PoolLane {
         self.backlog = Backlog::default();
     }
 
-    /// The calls that can be made now, each with its ticket.
+    /// Takes the result of a comparison, and starts the calls that can be made now. Returns each with its
+    /// ticket.
     pub(crate) fn start(&mut self, mut difference: PoolDifference, now: Tick) -> Vec<(u64, PoolCall)> {
         if let Some(at) = self.settling.next_at(now) {
             self.look_by(at);
@@ -226,14 +238,14 @@ impl PoolLane {
         let asked: BTreeSet<&PoolCall> = wanted.iter().collect();
         let shown = self.picture.as_ref().map_or(0, |picture| picture.picture);
         for (call, progress) in &mut self.calls {
-            progress.look(shown, asked.contains(call));
+            progress.follow_picture(shown, asked.contains(call));
         }
-        self.calls.retain(|call, progress| asked.contains(call) || progress.state != CallState::Due);
+        self.calls.retain(|call, progress| asked.contains(call) || progress.state != CallState::Ready);
         let is_hopeful = |call: &&PoolCall| self.calls.get(*call).is_none_or(|it| it.last_error.is_none());
         self.backlog.count(asked.into_iter().filter(is_hopeful));
         let mut started = Vec::new();
         for call in wanted {
-            let is_due = self.calls.get(&call).is_none_or(|known| known.state == CallState::Due);
+            let is_due = self.calls.get(&call).is_none_or(|known| known.state == CallState::Ready);
             let is_early = call.host().is_some_and(|host| self.settling.is_changing(host, now));
             if !is_due || is_early || self.is_busy_for(&call) {
                 continue;
@@ -254,7 +266,7 @@ impl PoolLane {
     fn is_busy_for(&self, call: &PoolCall) -> bool {
         let Some(host) = call.host() else {
             let of_pool = self.calls.iter().filter(|(other, it)| other.host().is_none() && it.is_under_way());
-            return of_pool.count() >= TOGETHER;
+            return of_pool.count() >= MAX_POOL_WIDE_CALLS;
         };
         // Removals may be slow, and must not delay creations.
         let mut same = self
@@ -262,21 +274,21 @@ impl PoolLane {
             .iter()
             .filter(|(other, _)| other.host() == Some(host) && other.is_removal() == call.is_removal());
         same.any(|(_, it)| {
-            it.is_under_way() || matches!(it.state, CallState::Pausing { is_silence: true, .. })
+            it.is_under_way() || matches!(it.state, CallState::BackingOff { is_unanswered: true, .. })
         })
     }
 
-    /// The answer to a call.
+    /// Takes the answer to the call with this ticket.
     pub(crate) fn take_outcome(&mut self, ticket: u64, outcome: CallOutcome, settings: &Settings, now: Tick) {
         let picture = self.picture.as_ref().map_or(0, |picture| picture.picture);
-        let is_of = |(_, it): &(&PoolCall, &mut Progress)| matches!(it.state, CallState::UnderWay { ticket: of, .. } if of == ticket);
+        let is_of = |(_, it): &(&PoolCall, &mut CallProgress)| matches!(it.state, CallState::UnderWay { ticket: of, .. } if of == ticket);
         let Some((call, progress)) = self.calls.iter_mut().find(is_of) else { return };
-        let (mut why, is_silence) = match outcome {
+        let (mut why, is_unanswered) = match outcome {
             CallOutcome::Done => {
                 if let CallState::UnderWay { deadline, .. } = progress.state {
-                    self.backlog.time(call, (now + timing::XAPI_ANSWER).since(deadline));
+                    self.backlog.record_duration(call, (now + timing::XAPI_ANSWER).since(deadline));
                 }
-                progress.state = CallState::Looking { picture, until: now + timing::XAPI_EFFECT };
+                progress.state = CallState::AwaitingEffect { picture, until: now + timing::XAPI_EFFECT };
                 (progress.failures, progress.last_error) = (0, None);
                 if call.is_worth_saving() {
                     let is_urgent =
@@ -294,13 +306,14 @@ impl PoolLane {
         if *call == PoolCall::SyncCertificates {
             let silent = Vec::from_iter(std::mem::take(&mut self.synced));
             // The master answers only after all hosts, and counts a dead one as live for ten minutes.
-            if is_silence && !silent.is_empty() {
+            if is_unanswered && !silent.is_empty() {
                 why = format!("copying the CA did not end; {} may be down", hosts(&silent));
             }
         }
-        progress.fail(why, is_silence, settings, now);
+        progress.fail(why, is_unanswered, settings, now);
     }
 
+    /// Schedules a save of the pool's database. One that is not urgent keeps its distance from the last save.
     fn save_by(&mut self, now: Tick, is_urgent: bool) {
         let spared = self.saved.filter(|_| !is_urgent).map_or(now, |saved| saved + timing::POOL_SAVE_AGAIN);
         let at = (now + timing::POOL_SAVE).max(spared);
@@ -320,14 +333,14 @@ impl PoolLane {
                 CallState::UnderWay { deadline, .. } if deadline <= now => {
                     progress.fail(format!("the answer to `{call}` is overdue"), true, settings, now);
                 }
-                CallState::Looking { until, .. } if until <= now => {
-                    progress.miss(call, settings, now);
+                CallState::AwaitingEffect { until, .. } if until <= now => {
+                    progress.record_missing_effect(call, settings, now);
                 }
-                CallState::Pausing { until, .. } if until <= now => progress.state = CallState::Due,
-                CallState::Due
+                CallState::BackingOff { until, .. } if until <= now => progress.state = CallState::Ready,
+                CallState::Ready
                 | CallState::UnderWay { .. }
-                | CallState::Looking { .. }
-                | CallState::Pausing { .. } => continue,
+                | CallState::AwaitingEffect { .. }
+                | CallState::BackingOff { .. } => continue,
             }
             any = true;
         }
@@ -336,10 +349,10 @@ impl PoolLane {
 
     pub(crate) fn deadlines(&self) -> impl Iterator<Item = (Tick, &'static str)> {
         let calls = self.calls.values().filter_map(|progress| match progress.state {
-            CallState::Due => None,
+            CallState::Ready => None,
             CallState::UnderWay { deadline, .. } => Some((deadline, "answer to a XAPI call")),
-            CallState::Looking { until, .. } => Some((until, "pool update after a XAPI call")),
-            CallState::Pausing { until, .. } => Some((until, "pause after a pool's refusal")),
+            CallState::AwaitingEffect { until, .. } => Some((until, "pool update after a XAPI call")),
+            CallState::BackingOff { until, .. } => Some((until, "pause after a pool's refusal")),
         });
         let report = self.reported_until.map(|until| (until, "answer to a pool's inventory"));
         let trust = self.trust_reported_until.map(|until| (until, "answer to a report of a pool's trust"));
@@ -348,7 +361,7 @@ impl PoolLane {
 }
 
 /// Whether the pool-wide conditions for XAPI's refusals are unchanged.
-fn has_like_conditions(before: &ObservedPool, now: &ObservedPool) -> bool {
+fn has_same_conditions(before: &ObservedPool, now: &ObservedPool) -> bool {
     let hosts = |pool: &ObservedPool| {
         let hosts = pool.hosts.iter().map(|(uuid, host)| (*uuid, host.is_live, host.is_enabled));
         hosts.collect::<Vec<_>>()
@@ -356,49 +369,54 @@ fn has_like_conditions(before: &ObservedPool, now: &ObservedPool) -> bool {
     hosts(before) == hosts(now) && before.protection == now.protection
 }
 
-impl Progress {
+impl CallProgress {
     fn is_under_way(&self) -> bool {
         matches!(self.state, CallState::UnderWay { .. })
     }
 
-    fn fail(&mut self, why: String, is_silence: bool, settings: &Settings, now: Tick) {
+    fn fail(&mut self, why: String, is_unanswered: bool, settings: &Settings, now: Tick) {
         let until = now + settings.pool_pause(self.failures);
-        self.state = CallState::Pausing { until, is_silence };
+        self.state = CallState::BackingOff { until, is_unanswered };
         self.failures = self.failures.saturating_add(1);
         self.last_error = Some(why);
     }
 
-    /// Compares with what the pool shows by now.
-    fn look(&mut self, shown: u64, is_asked: bool) {
+    /// Updates the call's state after a comparison. `shown` is the number of the picture, and `is_asked` says
+    /// whether the call is still needed.
+    fn follow_picture(&mut self, shown: u64, is_asked: bool) {
         match self.state {
-            CallState::Looking { picture, .. } if shown > picture && !is_asked => self.state = CallState::Due,
-            CallState::Looking { picture, .. } if shown > picture + 1 && self.unshown == 0 => {
-                (self.state, self.unshown) = (CallState::Due, 1);
+            CallState::AwaitingEffect { picture, .. } if shown > picture && !is_asked => {
+                self.state = CallState::Ready
+            }
+            CallState::AwaitingEffect { picture, .. }
+                if shown > picture + 1 && self.successes_without_effect == 0 =>
+            {
+                (self.state, self.successes_without_effect) = (CallState::Ready, 1);
             }
             // A failure ends when its call is no longer needed.
-            CallState::Pausing { .. } if !is_asked => self.last_error = None,
-            CallState::Due
+            CallState::BackingOff { .. } if !is_asked => self.last_error = None,
+            CallState::Ready
             | CallState::UnderWay { .. }
-            | CallState::Looking { .. }
-            | CallState::Pausing { .. } => {}
+            | CallState::AwaitingEffect { .. }
+            | CallState::BackingOff { .. } => {}
         }
     }
 
     /// The pool reported success, but no picture shows the effect. Once may be a race; twice is a failure.
-    fn miss(&mut self, call: &PoolCall, settings: &Settings, now: Tick) {
-        if self.unshown > 0 {
-            self.failures = self.unshown - 1;
+    fn record_missing_effect(&mut self, call: &PoolCall, settings: &Settings, now: Tick) {
+        if self.successes_without_effect > 0 {
+            self.failures = self.successes_without_effect - 1;
             let why = format!("the pool reported success, but its records do not show the change: {call}");
             self.fail(why, false, settings, now);
         } else {
-            self.state = CallState::Due;
+            self.state = CallState::Ready;
         }
-        self.unshown = self.unshown.saturating_add(1);
+        self.successes_without_effect = self.successes_without_effect.saturating_add(1);
     }
 
-    fn end_pause(&mut self) {
-        if matches!(self.state, CallState::Pausing { .. }) {
-            self.state = CallState::Due;
+    fn end_backoff(&mut self) {
+        if matches!(self.state, CallState::BackingOff { .. }) {
+            self.state = CallState::Ready;
         }
     }
 }

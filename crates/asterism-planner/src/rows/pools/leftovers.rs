@@ -14,8 +14,8 @@ use asterism_model::{
 
 use super::difference::protection;
 
-/// How many VMs are named in a sentence.
-const NAMED: usize = 5;
+/// The most VM names in a message. Further VMs are only counted, so that the message stays readable.
+const MAX_NAMED_VMS: usize = 5;
 
 /// A network that a pool shows and should not have.
 #[derive(Debug, Clone, Copy)]
@@ -27,14 +27,16 @@ pub struct Leftover<'a> {
     pool: PoolId,
 }
 
-/// What keeps such a network in the pool.
+/// What keeps a [`Leftover`] in its pool.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RemovalBlocker {
+    /// VMs have interfaces on the network.
     Vms(UnservedVms),
     /// A host that is down has a tunnel.
     Host(XapiUuid),
     /// XAPI can't remove this host's tunnel, whose transport is gone.
     Orphan(XapiUuid),
+    /// A feature of the pool stops XAPI from removing plugged tunnels.
     Protection(PoolProtection),
 }
 
@@ -44,17 +46,17 @@ pub struct UnservedVms {
     /// The name that operators use.
     network: String,
     pool: String,
-    why: Why,
-    /// `VM web has an interface`.
+    why: UnservedReason,
+    /// The VMs as part of a sentence, such as `VM web has an interface`.
     vms: String,
-    /// Some of them are snapshots, whose interfaces can't be moved.
+    /// Whether some of the VMs are snapshots, whose interfaces can't be moved.
     has_snapshots: bool,
 }
 
 /// Why a network does not connect a pool's VMs.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Why {
-    /// Holds the commands that restore it, if any.
+enum UnservedReason {
+    /// The network is deleted. Holds the commands that restore it, if any.
     Deleted(Option<String>),
     /// The network does not span the pool. Holds the likely transport, if any.
     NotSpanned(Option<TransportName>),
@@ -78,12 +80,14 @@ pub fn leftovers<'a>(
 }
 
 impl Leftover<'_> {
-    /// Whether the network can be removed, provided that it has no VMs.
-    pub(super) fn may_go(&self) -> bool {
+    /// Whether the removal may begin: no VM needs the network, and it is not so new that an import may still
+    /// add one.
+    pub(super) fn may_be_removed(&self) -> bool {
         !self.network.is_new && !self.has_vms()
     }
 
-    /// Excludes VMs that need only the network's record.
+    /// Whether VMs prevent the removal. In a removed pool only plugged interfaces do; the others need only
+    /// the network's record, which stays.
     fn has_vms(&self) -> bool {
         let mut vms = self.network.vms.values();
         if self.is_pool_removed() { vms.any(|vm| vm.is_plugged) } else { vms.next().is_some() }
@@ -115,9 +119,11 @@ impl Leftover<'_> {
     fn unserved(&self, observed: &ObservedPool) -> UnservedVms {
         let network = self.state.networks().get(&self.id);
         let why = match network {
-            _ if self.is_pool_removed() => Why::PoolRemoved,
-            Some(network) => Why::NotSpanned(likely_transport(self.state, self.pool, network, observed)),
-            None => Why::Deleted(self.state.how_to_restore(self.id)),
+            _ if self.is_pool_removed() => UnservedReason::PoolRemoved,
+            Some(network) => {
+                UnservedReason::NotSpanned(likely_transport(self.state, self.pool, network, observed))
+            }
+            None => UnservedReason::Deleted(self.state.how_to_restore(self.id)),
         };
         UnservedVms {
             network: network.map_or_else(|| self.network.label.clone(), |network| network.name.to_string()),
@@ -147,27 +153,27 @@ pub(super) fn likely_transport(
 }
 
 impl UnservedVms {
-    /// What an operator can do about it.
+    /// What an operator can do about these VMs.
     pub fn remedy(&self) -> String {
         let Self { network, pool, .. } = self;
         match &self.why {
-            Why::NotSpanned(transport) => {
+            UnservedReason::NotSpanned(transport) => {
                 let transport = transport.as_ref().map_or("TRANSPORT", TransportName::as_str);
                 format!("`asterctl network update {network} --pool {pool}:{transport}` connects them")
             }
-            Why::Deleted(restore) => {
+            UnservedReason::Deleted(restore) => {
                 let mut remedy = "move these interfaces to another network, or delete them".to_owned();
                 remedy.extend(self.has_snapshots.then_some("; for those of a snapshot, delete the snapshot"));
                 remedy.extend(restore.iter().map(|restore| format!("; or connect them again: {restore}")));
                 remedy
             }
-            Why::PoolRemoved => {
+            UnservedReason::PoolRemoved => {
                 format!("unplug these interfaces, or `asterctl pool remove {pool} --force`")
             }
         }
     }
 
-    /// `VM web has an interface on it`
+    /// The text for a message that has already named the network: `VM web has an interface on it`.
     pub fn describe_for_network(&self) -> String {
         format!("{} on it", self.vms)
     }
@@ -177,19 +183,24 @@ impl fmt::Display for UnservedVms {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { network, pool, why, vms, has_snapshots: _ } = self;
         match why {
-            Why::Deleted(_) => write!(f, "network {network} is deleted, and {vms} on it"),
-            Why::NotSpanned(_) => write!(f, "network {network} does not span pool {pool}, and {vms} on it"),
-            Why::PoolRemoved => write!(f, "pool {pool} is removed, and {vms} on its network {network}"),
+            UnservedReason::Deleted(_) => write!(f, "network {network} is deleted, and {vms} on it"),
+            UnservedReason::NotSpanned(_) => {
+                write!(f, "network {network} does not span pool {pool}, and {vms} on it")
+            }
+            UnservedReason::PoolRemoved => {
+                write!(f, "pool {pool} is removed, and {vms} on its network {network}")
+            }
         }
     }
 }
 
-/// `VM web has an interface`, `VM db, snapshot nightly and 3 more have interfaces`
+/// Names VMs in a message: `VM web has an interface`, or `VM db, snapshot nightly and 3 more have
+/// interfaces`.
 fn have_interfaces(vms: &BTreeMap<ObjectRef, ObservedVm>) -> String {
     let mut known: Vec<(VmKind, &str)> =
         vms.values().filter(|vm| !vm.label.is_empty()).map(|vm| (vm.kind, vm.label.as_str())).collect();
     known.sort_unstable();
-    let named = known.chunk_by(PartialEq::eq).take(NAMED);
+    let named = known.chunk_by(PartialEq::eq).take(MAX_NAMED_VMS);
     let names = named.clone().map(|same| {
         let (kind, label) = same[0];
         let kind = match kind {

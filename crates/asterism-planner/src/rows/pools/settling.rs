@@ -12,54 +12,55 @@ use crate::base::{tick::Tick, timing};
 
 /// The recent changes of all hosts that the pool lists.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Settling(BTreeMap<XapiUuid, History>);
+pub(crate) struct Settling(BTreeMap<XapiUuid, HostChanges>);
 
+/// When one host of the pool last changed, and why it may be disabled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-struct History {
+struct HostChanges {
     is_live: bool,
     disabled_since: Option<Tick>,
-    /// The last sign that it is disabled only because its toolstack restarts.
+    /// The time of the last sign that the host is disabled only because its toolstack restarts.
     restarting_at: Option<Tick>,
-    /// When it was last seen to become enabled.
+    /// When the host was last seen to become enabled.
     enabled_at: Option<Tick>,
-    /// The first and the last step of its latest change.
+    /// The times of the first and the last step of the host's latest change.
     change: Option<(Tick, Tick)>,
 }
 
 impl Settling {
-    /// `before` is the previous picture of the same session.
+    /// Records what a new picture of the pool changes. `before` is the previous picture of the same session.
     pub fn follow(&mut self, before: Option<&ObservedPool>, pool: &ObservedPool, now: Tick) {
         self.0.retain(|uuid, _| pool.hosts.contains_key(uuid));
         for (uuid, host) in &pool.hosts {
-            let history = self.0.entry(*uuid).or_default();
-            let ongoing = history.change.filter(|(_, last)| now < *last + timing::POOL_SETTLING);
+            let changes = self.0.entry(*uuid).or_default();
+            let ongoing = changes.change.filter(|(_, last)| now < *last + timing::POOL_SETTLING);
             let is_step = match before {
                 // A change may be under way. It can't meet our objects before there are any.
                 None => !pool.networks.is_empty(),
                 // No call is made meanwhile, so plugs and new tunnels are XAPI's steps too.
-                Some(before) if ongoing.is_some() && history.is_changing(now) => {
+                Some(before) if ongoing.is_some() && changes.is_changing(now) => {
                     before.hosts.get(uuid) != Some(host) || !has_same_tunnels(*uuid, before, pool)
                 }
                 Some(before) => before.hosts.get(uuid).is_none_or(|was| !is_at_most_plugged(was, host)),
             };
             if is_step {
-                history.change = Some((ongoing.map_or(now, |(first, _)| first), now));
+                changes.change = Some((ongoing.map_or(now, |(first, _)| first), now));
             }
-            history.follow_service(host, before.is_none(), now);
+            changes.follow_enabled_state(host, before.is_none(), now);
         }
     }
 
     pub fn is_changing(&self, host: XapiUuid, now: Tick) -> bool {
-        self.0.get(&host).is_some_and(|history| history.is_changing(now))
+        self.0.get(&host).is_some_and(|changes| changes.is_changing(now))
     }
 
     pub fn enabled_at(&self, host: XapiUuid) -> Option<Tick> {
         self.0.get(&host)?.enabled_at
     }
 
-    /// When the next state will have lasted.
+    /// The next time at which a host counts as settled or as in maintenance, if nothing else changes.
     pub fn next_at(&self, now: Tick) -> Option<Tick> {
-        let ends = self.0.values().flat_map(|history| [history.settled_at(), history.maintenance_at()]);
+        let ends = self.0.values().flat_map(|changes| [changes.settled_at(), changes.maintenance_at()]);
         ends.flatten().filter(|at| *at > now).min()
     }
 
@@ -73,21 +74,22 @@ impl Settling {
         vanished: &BTreeSet<XapiUuid>,
         now: Option<Tick>,
     ) {
-        for (uuid, history) in &self.0 {
+        for (uuid, changes) in &self.0 {
             let Some(known) = known.hosts.get(uuid) else { continue };
             // An inventory lacks a host without an address, as while its management interface moves.
             let host = inventory.hosts.entry(*uuid).or_insert_with(|| known.clone());
-            let is_shut_down = vanished.contains(uuid) || !history.is_live && history.restarting_at.is_none();
+            let is_shut_down = vanished.contains(uuid) || !changes.is_live && changes.restarting_at.is_none();
             let may_start = |until| known.is_enabled && !is_shut_down && now.is_none_or(|now| now < until);
             (host.is_enabled, host.is_live) =
-                (history.maintenance_at().is_none_or(may_start), history.is_live);
+                (changes.maintenance_at().is_none_or(may_start), changes.is_live);
         }
     }
 }
 
-impl History {
-    /// A master's restart ends the session. A member's makes it not live, and then live again.
-    fn follow_service(&mut self, host: &ObservedPoolHost, is_new_session: bool, now: Tick) {
+impl HostChanges {
+    /// Records when the host is disabled or enabled, and the signs of a toolstack restart. A master's restart
+    /// ends the session. A member's makes it not live, and then live again.
+    fn follow_enabled_state(&mut self, host: &ObservedPoolHost, is_new_session: bool, now: Tick) {
         if host.is_enabled {
             self.enabled_at = self.disabled_since.map(|_| now).or(self.enabled_at);
             (self.disabled_since, self.restarting_at) = (None, None);

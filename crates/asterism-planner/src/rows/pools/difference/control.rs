@@ -2,7 +2,7 @@
 
 use asterism_model::{ObservedAuthority, ObservedPool, PoolAuthority, PoolCall, XapiUuid};
 
-use super::{Differ, Obstacle};
+use super::{Obstacle, PoolDiffer};
 
 /// The hosts that are down. They prevent the pool from installing a certificate on any host.
 pub fn down(observed: &ObservedPool) -> Vec<XapiUuid> {
@@ -11,21 +11,22 @@ pub fn down(observed: &ObservedPool) -> Vec<XapiUuid> {
 
 /// The CA that the pool's hosts are configured to trust.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Trust {
+enum TrustedCa {
     Unknown,
-    Nobody,
-    Us,
+    Absent,
+    Ours,
     /// The CA that the cluster had before.
-    FormerUs,
+    OurFormer,
     /// A CA that replaced ours.
-    Intruder,
+    ReplacedOurs,
     /// A CA that was installed before ours.
     Other,
 }
 
-impl Differ<'_> {
-    /// The CA comes first, since a host reads it when it starts listening. Hosts that already listen for any
-    /// controller must trust us before a network is created: one of their networks may be adopted.
+impl PoolDiffer<'_> {
+    /// Compares the pool's CA and its SDN controller object. The CA comes first, since a host reads it when
+    /// it starts listening. Hosts that already listen for any controller must trust us before a network is
+    /// created: one of their networks may be adopted.
     pub(super) fn compare_control(&mut self) {
         let listens = self.observed.controllers.iter().any(|controller| controller.protocol == "pssl");
         let install = PoolCall::InstallAuthority { replaces_file: self.target.had_our_authority };
@@ -38,8 +39,8 @@ impl Differ<'_> {
         }
         let known = self.known_authority();
         match trust(self.observed, known) {
-            Trust::Unknown => return,
-            Trust::Nobody => {
+            TrustedCa::Unknown => return,
+            TrustedCa::Absent => {
                 let down = down(self.observed);
                 if down.is_empty() {
                     self.found.calls.push(install);
@@ -48,15 +49,15 @@ impl Differ<'_> {
                 }
                 return;
             }
-            Trust::FormerUs => self.replace_authority(),
+            TrustedCa::OurFormer => self.replace_authority(),
             // Without a network here the pool is free to go back to another controller.
-            Trust::Intruder if self.target.networks.is_empty() => {}
-            Trust::Intruder if known.is_some_and(|known| known.is_contested(self.state.clock())) => {
+            TrustedCa::ReplacedOurs if self.target.networks.is_empty() => {}
+            TrustedCa::ReplacedOurs if known.is_some_and(|known| known.is_contested(self.state.clock())) => {
                 self.found.obstacles.push(Obstacle::Contested);
             }
-            Trust::Intruder => self.replace_authority(),
-            Trust::Other => self.found.obstacles.push(Obstacle::OtherAuthority),
-            Trust::Us => {}
+            TrustedCa::ReplacedOurs => self.replace_authority(),
+            TrustedCa::Other => self.found.obstacles.push(Obstacle::OtherAuthority),
+            TrustedCa::Ours => {}
         }
         match self.observed.controllers.first() {
             None => self.found.calls.push(PoolCall::IntroduceController),
@@ -72,7 +73,8 @@ impl Differ<'_> {
         self.state.pools().get(&self.target.pool)?.xapi()?.authority.as_ref()
     }
 
-    /// XAPI takes a CA from the hosts one after the other, and stops at one that is down.
+    /// Replaces the pool's CA with ours, if all hosts are live. XAPI removes a CA from the hosts one after
+    /// the other, and stops at one that is down.
     fn replace_authority(&mut self) {
         let down = down(self.observed);
         if down.is_empty() {
@@ -83,25 +85,25 @@ impl Differ<'_> {
     }
 }
 
-/// `known` is what the log knows of the pool.
-fn trust(observed: &ObservedPool, known: Option<&PoolAuthority>) -> Trust {
+/// Finds out whose CA the pool has. `known` is what the log has recorded about the pool's CA.
+fn trust(observed: &ObservedPool, known: Option<&PoolAuthority>) -> TrustedCa {
     let installed = observed.installed_authority;
     match observed.authority {
-        ObservedAuthority::Unknown => Trust::Unknown,
-        ObservedAuthority::Absent => Trust::Nobody,
+        ObservedAuthority::Unknown => TrustedCa::Unknown,
+        ObservedAuthority::Absent => TrustedCa::Absent,
         // Only the file's name is known, and every controller's CA has that name.
         ObservedAuthority::Installed if installed.is_none() => {
             let is_former =
                 known.is_some_and(|known| observed.own_authority.is_some_and(|own| own != known.ours));
-            if is_former { Trust::FormerUs } else { Trust::Us }
+            if is_former { TrustedCa::OurFormer } else { TrustedCa::Ours }
         }
-        ObservedAuthority::Installed => Trust::Us,
+        ObservedAuthority::Installed => TrustedCa::Ours,
         ObservedAuthority::Other => match known {
-            Some(known) if installed == Some(known.ours) => Trust::FormerUs,
+            Some(known) if installed == Some(known.ours) => TrustedCa::OurFormer,
             // Only once the log has counted the replacement, so that we give up after repeated ones.
-            Some(known) if known.other.is_some() && known.other == installed => Trust::Intruder,
-            Some(_) => Trust::Unknown,
-            None => Trust::Other,
+            Some(known) if known.other.is_some() && known.other == installed => TrustedCa::ReplacedOurs,
+            Some(_) => TrustedCa::Unknown,
+            None => TrustedCa::Other,
         },
     }
 }

@@ -19,14 +19,14 @@ use asterism_model::{
 
 use super::leftovers::{Leftover, RemovalBlocker, UnservedVms, is_live, leftovers};
 
-/// The necessary calls, in order, and the obstacles.
+/// The result of comparing a pool with its target: the necessary XAPI calls in order, and the obstacles.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PoolDifference {
     pub calls: Vec<PoolCall>,
     pub obstacles: Vec<Obstacle>,
 }
 
-/// Why a part of the target can't be created yet.
+/// Why a pool can't reach a part of its target yet. Each message tells the operator the cause.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum Obstacle {
     #[error(
@@ -120,6 +120,7 @@ pub enum Obstacle {
     NotReplaced { network: String, host: XapiUuid, by: PoolProtection },
 }
 
+/// Names hosts in a message: `host A`, or `hosts A, B`.
 pub(super) fn hosts(uuids: &[XapiUuid]) -> String {
     let uuids: Vec<String> = uuids.iter().map(ToString::to_string).collect();
     format!("{} {}", if uuids.len() == 1 { "host" } else { "hosts" }, uuids.join(", "))
@@ -165,7 +166,7 @@ impl Obstacle {
 /// Computes the calls that bring the pool to its target, which derives from `state`. A network unknown to
 /// `state` may belong to a later leader, and is left alone.
 pub fn difference(state: &NetworkState, target: &PoolTarget, observed: &ObservedPool) -> PoolDifference {
-    let mut differ = Differ { state, target, observed, found: PoolDifference::default() };
+    let mut differ = PoolDiffer { state, target, observed, found: PoolDifference::default() };
     differ.compare_control();
     differ.plug_vlans();
     let mut ours: BTreeMap<NetworkId, Vec<(&ObjectRef, &ObservedPoolNetwork)>> = BTreeMap::new();
@@ -176,11 +177,13 @@ pub fn difference(state: &NetworkState, target: &PoolTarget, observed: &Observed
         }
     }
     let may_hide = state.level() >= FeatureLevel::HIDDEN_NETWORKS;
-    // A host makes one tunnel at a time, and all hosts follow this order: networks with VMs, then begun ones.
     let mut queue = Vec::from_iter(&target.networks);
     queue.sort_by_key(|(id, _)| {
         let found = ours.get(id).and_then(|found| found.first());
-        found.map_or((true, true), |(_, network)| (network.vms.is_empty(), network.tunnels.is_empty()))
+        NetworkOrder {
+            has_no_vms: found.is_none_or(|(_, network)| network.vms.is_empty()),
+            has_no_tunnels: found.is_none_or(|(_, network)| network.tunnels.is_empty()),
+        }
     });
     for (id, wanted) in queue {
         match ours.remove(id).as_deref() {
@@ -207,14 +210,24 @@ pub fn difference(state: &NetworkState, target: &PoolTarget, observed: &Observed
     differ.found
 }
 
-struct Differ<'a> {
+/// The order in which all hosts of a pool get their networks; the lowest is first. A host makes one tunnel at
+/// a time, so networks that VMs wait for come first, and then those that are already begun.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct NetworkOrder {
+    has_no_vms: bool,
+    has_no_tunnels: bool,
+}
+
+/// The working state of one comparison of a pool with its target.
+struct PoolDiffer<'a> {
     state: &'a NetworkState,
     target: &'a PoolTarget,
     observed: &'a ObservedPool,
     found: PoolDifference,
 }
 
-impl Differ<'_> {
+impl PoolDiffer<'_> {
+    /// Plugs the PIFs of gateways' VLANs on each host that is live and enabled.
     fn plug_vlans(&mut self) {
         for (uuid, host) in self.observed.hosts.iter().filter(|(_, host)| host.is_live && host.is_enabled) {
             let pifs = self.target.plugged.iter().filter_map(|name| host.transports.get(name));
@@ -236,7 +249,7 @@ impl Differ<'_> {
         });
     }
 
-    /// The pool's own network becomes ours by its key alone.
+    /// Adopts a network of the pool, which needs only our key on it.
     fn mark(&mut self, network: NetworkId, wanted: &TargetPoolNetwork, adoption: &PoolAdoption) {
         if adoption.is_releasing {
             return;
@@ -293,7 +306,7 @@ impl Differ<'_> {
     /// Removes an obsolete network. Tunnels go first, since XAPI keeps a network that has tunnels.
     fn destroy(&mut self, leftover: &Leftover<'_>) {
         let Leftover { reference, network, .. } = leftover;
-        if leftover.may_go() {
+        if leftover.may_be_removed() {
             let is_free = |(uuid, tunnel): &(&XapiUuid, &ObservedTunnel)| {
                 is_live(self.observed, **uuid)
                     && !tunnel.is_orphaned()

@@ -7,7 +7,7 @@ use asterism_model::{
     ObservedTunnel, PoolCall, PoolProtection, TargetPoolNetwork, TransportName, TunnelStatus, Vni, XapiUuid,
 };
 
-use super::{Differ, Obstacle};
+use super::{Obstacle, PoolDiffer};
 
 /// Why XAPI refuses to remove a tunnel.
 pub fn protection(observed: &ObservedPool, tunnel: &ObservedTunnel) -> Option<PoolProtection> {
@@ -15,24 +15,25 @@ pub fn protection(observed: &ObservedPool, tunnel: &ObservedTunnel) -> Option<Po
 }
 
 /// The PIF that carries a host's tunnels.
-enum Placement<'a> {
+enum TransportPif<'a> {
     /// The PIF on the wanted transport.
     Wanted(&'a ObservedTransport),
     /// Another PIF that has the address now. A bond takes the address of its first NIC, and returns it when
     /// the bond is destroyed. XAPI moves the tunnels with the address.
     Moved(&'a TransportName, &'a ObservedTransport),
+    /// The host has no PIF for the transport.
     Nowhere,
 }
 
-impl<'a> Differ<'a> {
-    fn placement(
+impl<'a> PoolDiffer<'a> {
+    fn transport_pif(
         &self,
         wanted: &TransportName,
         (uuid, host): (XapiUuid, &'a ObservedPoolHost),
-    ) -> Placement<'a> {
+    ) -> TransportPif<'a> {
         let found = host.transports.get(wanted);
         if let Some(transport) = found.filter(|transport| transport.has_address) {
-            return Placement::Wanted(transport);
+            return TransportPif::Wanted(transport);
         }
         // A transport in use keeps its last address in the state.
         let is_it = |xapi: &asterism_model::XapiHost| xapi.uuid == uuid;
@@ -44,9 +45,9 @@ impl<'a> Differ<'a> {
         };
         let moved = address(wanted).and_then(|_| host.transports.iter().find(has_it));
         match (moved, found) {
-            (Some((name, transport)), _) => Placement::Moved(name, transport),
-            (None, Some(transport)) => Placement::Wanted(transport),
-            (None, None) => Placement::Nowhere,
+            (Some((name, transport)), _) => TransportPif::Moved(name, transport),
+            (None, Some(transport)) => TransportPif::Wanted(transport),
+            (None, None) => TransportPif::Nowhere,
         }
     }
 
@@ -59,7 +60,7 @@ impl<'a> Differ<'a> {
             let mut all = 0;
             for host in hosts {
                 all += 1;
-                if let Placement::Moved(to, _) = self.placement(&wanted.transport, host) {
+                if let TransportPif::Moved(to, _) = self.transport_pif(&wanted.transport, host) {
                     *moved.entry(to).or_default() += 1;
                 }
             }
@@ -78,13 +79,15 @@ impl<'a> Differ<'a> {
         }
     }
 
-    /// The state keeps a transport's last address, so only the pool shows that it is gone.
+    /// Reports a host whose transport has no address. The state keeps a transport's last address, so only the
+    /// pool shows that it is gone.
     pub(super) fn check_address(
         &mut self,
         wanted: &TargetPoolNetwork,
         host: (XapiUuid, &'a ObservedPoolHost),
     ) {
-        if matches!(self.placement(&wanted.transport, host), Placement::Wanted(it) if !it.has_address) {
+        if matches!(self.transport_pif(&wanted.transport, host), TransportPif::Wanted(it) if !it.has_address)
+        {
             let (network, transport) = (wanted.label.clone(), wanted.transport.clone());
             self.found.obstacles.push(Obstacle::NoAddress { network, host: host.0, transport });
         }
@@ -105,14 +108,16 @@ impl<'a> Differ<'a> {
         host.is_live && (network.tunnels.is_empty() || !self.is_starting(uuid, host))
     }
 
-    /// A host in maintenance is disabled too, but its tunnels are plugged.
+    /// Whether a host is disabled because it is starting. A host in maintenance is disabled too, but its
+    /// tunnels are plugged.
     fn is_starting(&self, uuid: XapiUuid, host: &ObservedPoolHost) -> bool {
         let mut tunnels = self.observed.networks.values().filter_map(|network| network.tunnels.get(&uuid));
         !host.is_enabled && !tunnels.any(|tunnel| tunnel.is_attached)
     }
 
-    /// Xen Orchestra reads the transport of an adopted network from its tunnels when it gets the network
-    /// back.
+    /// Whether tunnel objects name the host's [anchor](ObservedPoolHost::anchor) in place of this transport,
+    /// which is so for VLANs. Adopted networks are exempt: Xen Orchestra reads their transport from their
+    /// tunnels when it gets them back.
     fn uses_anchor(&self, wanted: &TargetPoolNetwork, transport: &ObservedTransport) -> bool {
         transport.is_vlan && wanted.adoption.is_none() && self.state.level() >= FeatureLevel::TUNNEL_ANCHORS
     }
@@ -123,10 +128,10 @@ impl<'a> Differ<'a> {
         (reference, network): (&ObjectRef, &ObservedPoolNetwork),
         (uuid, host): (XapiUuid, &'a ObservedPoolHost),
     ) {
-        let (Placement::Wanted(transport) | Placement::Moved(_, transport)) =
-            self.placement(&wanted.transport, (uuid, host))
+        let (TransportPif::Wanted(transport) | TransportPif::Moved(_, transport)) =
+            self.transport_pif(&wanted.transport, (uuid, host))
         else {
-            return self.miss_transport(wanted, uuid);
+            return self.report_missing_transport(wanted, uuid);
         };
         let transport = host.anchor().filter(|_| self.uses_anchor(wanted, transport)).unwrap_or(transport);
         if self.admit_tunnel(wanted, network, (uuid, host)) {
@@ -139,7 +144,7 @@ impl<'a> Differ<'a> {
         }
     }
 
-    fn miss_transport(&mut self, wanted: &TargetPoolNetwork, host: XapiUuid) {
+    fn report_missing_transport(&mut self, wanted: &TargetPoolNetwork, host: XapiUuid) {
         let (network, transport) = (wanted.label.clone(), wanted.transport.clone());
         self.found.obstacles.push(Obstacle::NoTransport { network, host, transport });
     }
@@ -152,23 +157,23 @@ impl<'a> Differ<'a> {
         tunnel: &ObservedTunnel,
         status: Option<&TunnelStatus>,
     ) {
-        let placement = self.placement(&wanted.transport, (uuid, host));
+        let transport_pif = self.transport_pif(&wanted.transport, (uuid, host));
         let is_on = |transport: &TransportName| tunnel.transport.as_ref() == Some(transport);
-        let anchored_vlan = match placement {
-            Placement::Wanted(it) | Placement::Moved(_, it) => {
+        let anchored_vlan = match transport_pif {
+            TransportPif::Wanted(it) | TransportPif::Moved(_, it) => {
                 Some(it).filter(|it| self.uses_anchor(wanted, it) && is_anchored(host, tunnel))
             }
-            Placement::Nowhere => None,
+            TransportPif::Nowhere => None,
         };
         // XAPI may not have moved it yet.
         let is_in_place = anchored_vlan.is_some()
             || is_on(&wanted.transport)
-            || matches!(placement, Placement::Moved(transport, _) if is_on(transport));
+            || matches!(transport_pif, TransportPif::Moved(transport, _) if is_on(transport));
         if tunnel.protocol != Some(wanted.protocol) || !is_in_place {
-            match placement {
+            match transport_pif {
                 // Destroying the tunnel would remove the network from the host, with no replacement.
-                Placement::Nowhere => self.miss_transport(wanted, uuid),
-                Placement::Wanted(_) | Placement::Moved(..)
+                TransportPif::Nowhere => self.report_missing_transport(wanted, uuid),
+                TransportPif::Wanted(_) | TransportPif::Moved(..)
                     if self.admit_tunnel(wanted, network, (uuid, host)) =>
                 {
                     match protection(self.observed, tunnel) {
@@ -182,7 +187,7 @@ impl<'a> Differ<'a> {
                         }
                     }
                 }
-                Placement::Wanted(_) | Placement::Moved(..) => {}
+                TransportPif::Wanted(_) | TransportPif::Moved(..) => {}
             }
             return;
         }

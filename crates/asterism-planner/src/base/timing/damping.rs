@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::FLAP_MEMORY;
 use crate::base::tick::Tick;
 
-/// A time that was doubled so many times, or 16 at most.
+/// Doubles `time` this many times, but at most 16 times, so that the factor can't overflow.
 pub fn doubled(time: Duration, times: u32) -> Duration {
     time.saturating_mul(1 << times.min(16))
 }
@@ -18,11 +18,12 @@ pub struct FlapDamping {
 }
 
 impl FlapDamping {
-    /// The highest count.
-    const MOST: u32 = 5;
+    /// How often a timeout doubles at most. More would keep a link that has healed out of use for longer, and
+    /// the longest hold of a bond must stay below [`FLAP_MEMORY`].
+    const MAX_DOUBLINGS: u32 = 5;
 
-    /// Counts a loss that began at this time. The loss counts once, even if the host loses its roles one
-    /// after the other.
+    /// Counts a loss that began at `began`. The loss counts once, even if the host loses its roles one after
+    /// the other.
     pub fn add(&mut self, began: Tick, now: Tick) {
         if self.count == 0 || began > self.last {
             *self = Self { count: self.remembered(now).saturating_add(1), last: now };
@@ -35,11 +36,11 @@ impl FlapDamping {
 
     /// Doubles the timeout for each earlier flap.
     pub fn extend_timeout(&self, grace: Duration, at: Tick) -> Duration {
-        doubled(grace, self.remembered(at).min(Self::MOST))
+        doubled(grace, self.remembered(at).min(Self::MAX_DOUBLINGS))
     }
 
     /// The limit of [`Self::extend_timeout`].
     pub(super) const fn longest(grace: Duration) -> Duration {
-        grace.saturating_mul(1 << Self::MOST)
+        grace.saturating_mul(1 << Self::MAX_DOUBLINGS)
     }
 }

@@ -33,7 +33,7 @@ pub const BFD_REPORT: Duration = secs(1);
 pub const BFD_SKEW: Duration = secs(5);
 /// How long tunnels keep their last state after a restart of their host's database server.
 pub const LAST_STATE: Duration = secs(10);
-/// A tunnel that fails sooner after it came up is flapping.
+/// How long a tunnel must work to count as stable. A tunnel that fails sooner after it came up is flapping.
 pub const STABLE_TUNNEL: Duration = secs(10);
 /// After this time without a flap, [`FlapDamping`] counts from zero.
 pub const FLAP_MEMORY: Duration = secs(600);
@@ -46,7 +46,8 @@ pub const RECLAIM: Duration = ms(500);
 pub const BOND_START: Duration = secs(3);
 /// How long a better uplink must work before a bond returns to it. Each recent return doubles this.
 pub const BOND_HOLD: Duration = secs(2);
-/// The same for a gateway's standby that sends into the VLAN.
+/// How long a gateway's standby that sends into the VLAN waits before it returns to a working tunnel. Each
+/// recent return doubles this.
 pub const PATCH_HOLD: Duration = secs(1);
 /// How long a step of a return may take before its drains are removed and it is tried again.
 pub const BOND_STEP: Duration = secs(5);
@@ -60,14 +61,16 @@ pub const RELEARNING: Duration = ms(150);
 pub const SECOND_FLUSH: Duration = secs(1);
 /// How long a switch keeps an address that sends nothing (schema: `Bridge.other_config:mac-aging-time`).
 pub const MAC_AGEING: Duration = secs(300);
-/// The longest time from an announcement to the beacons, even if paths keep changing.
+/// The longest time from the announcement of VMs to a gateway's VLAN until their beacons are sent, even if
+/// paths keep changing.
 pub const BEACONS_LATEST: Duration = secs(5);
 /// How long a beacon stays after the switch has applied it.
 pub const BEACON: Duration = ms(150);
 
 // Probes of a gateway's VLAN.
 
-/// Their BFD interval. A failure shows after two to three intervals, so tunnels notice a dead host first.
+/// The BFD interval of a probe. A failure shows after two to three intervals, so tunnels notice a dead host
+/// first.
 pub const PROBE_INTERVAL_MS: u32 = 300;
 /// How long a probe must be down before it counts. If the whole VLAN has failed, all are down by then.
 pub const PROBE_FAILURE: Duration = ms(450);
@@ -77,13 +80,15 @@ pub const PROBE_START: Duration = ms(3500);
 
 // Overloaded switches.
 
-/// A tunnel that is down for longer has really failed.
+/// The longest outage of a tunnel that counts as a false alarm of BFD. A tunnel that is down for longer has
+/// really failed.
 pub const FALSE_ALARM: Duration = secs(5);
-/// How long a false alarm counts.
+/// How long the leader remembers a false alarm of BFD.
 pub const ALARM_WINDOW: Duration = secs(60);
-/// Brief outages are a problem when they add up to this time, which is a tenth of 30 s.
+/// Brief outages of a host's tunnels are reported as flapping when they add up to this time, which is a tenth
+/// of 30 s.
 pub const FLAPPING_TOTAL: Duration = secs(3);
-/// That problem ends after this time without a further outage.
+/// A report of flapping ends after this time without a further outage.
 pub const FLAPPING_OVER: Duration = secs(30);
 /// After this time, a host or a link whose BFD was relaxed tries the next faster step. Each try doubles it.
 pub const BFD_RETRY: Duration = secs(180);
@@ -94,26 +99,29 @@ pub const BFD_RETRY: Duration = secs(180);
 pub const CATCHING_UP: Duration = ms(50);
 /// After this time, a slow host no longer keeps others from getting new networks.
 pub const ROLLOUT_TURN: Duration = secs(1);
-/// A plan reads all hosts. So news is collected for at least this time for each of them.
+/// The least time for which news is collected before a plan, for each host of the cluster. A plan reads all
+/// hosts, so a larger cluster must plan less often.
 pub const PLAN_DELAY_PER_HOST: Duration = Duration::from_micros(50);
 
 // Test packets.
 
 /// The time from one round of tests to the next.
 pub const ROUND: Duration = secs(3);
-/// The same while a path is troubled.
+/// The time from one round of tests to the next while a path has recently lost packets.
 pub const CLOSE_ROUND: Duration = ms(1500);
 /// The time between two bursts of one host.
 pub const TEST_SLOT: Duration = ms(40);
 /// How long a switch may take to show received packets in its counters.
 pub const COUNTING: Duration = ms(600);
-/// How long most switches take for it. A round that somebody waits for asks them then, too.
+/// How long most switches take to show received packets in their counters. A round that a change waits for
+/// reads the counters after this time too.
 pub const EARLY_COUNTING: Duration = ms(150);
 /// How long changes are collected before the paths are listed again. The writes of a failover come first.
 pub const SURVEY_DELAY: Duration = ms(50);
 /// How long changes and moves wait for a new bridge to call the leader.
 pub const BRIDGE_CALL: Duration = secs(3);
-/// How long they wait for the result of a path. Also how long a host must be absent for a note.
+/// How long changes and moves wait for the result of a path. Also how long a host must be unable to measure
+/// before `verify` notes it.
 pub const PATH_PROOF: Duration = secs(10);
 /// How long a result counts if it can't be renewed.
 pub const PATH_RESULT: Duration = secs(60);
@@ -133,7 +141,8 @@ pub const LOSS_WITH_ROLE: Duration = secs(20);
 /// How long a live center or pool-center must be cut off from other pools before it is replaced. A tunnel
 /// that has only lost some packets is up again sooner.
 pub const CUT_OFF: Duration = secs(3);
-/// The same if a link loses packets, or BFD is slowed down. Tunnels then fail and return at different times.
+/// Replaces [`CUT_OFF`] if a link loses packets, or BFD is slowed down. Tunnels then fail and return at
+/// different times.
 pub const CUT_OFF_WITH_LOSS: Duration = secs(30);
 
 pub(crate) const fn cut_off(is_lossy: bool) -> Duration {
@@ -145,21 +154,24 @@ pub(crate) const fn cut_off(is_lossy: bool) -> Duration {
 /// How long an encrypted connection may be down before its carriers are re-created. Each attempt doubles
 /// this, since it may interrupt other tunnels of both hosts, and is useless if a daemon is dead.
 pub const IPSEC_TIMEOUT: Duration = secs(90);
+/// The limit up to which [`IPSEC_TIMEOUT`] doubles.
 pub const IPSEC_LONGEST_TIMEOUT: Duration = secs(3600);
 /// How long the carriers are removed; each attempt doubles this. A host's monitor looks for changes only
 /// between calls of `ipsec`, and misses a carrier that returns earlier. On the slowest hosts these calls take
 /// more than a minute.
 pub const IPSEC_PAUSE: Duration = secs(20);
+/// The limit up to which [`IPSEC_PAUSE`] doubles.
 pub const IPSEC_LONGEST_PAUSE: Duration = secs(160);
 /// How much earlier one end gets its carrier back, since some daemons fail if both ends ask at once.
 pub const IPSEC_HEAD_START: Duration = secs(3);
 /// How long two hosts get for a new key if their tunnels are never seen down. Slow daemons start late.
 pub const REKEY_UNSEEN: Duration = secs(20);
-/// The same for two hosts without tunnels, whose state is unknown and affects no traffic.
+/// How long two hosts without tunnels get for a new key. Their state is unknown, and affects no traffic.
 pub const REKEY_WITHOUT_TUNNELS: Duration = secs(5);
-/// How long their tunnels must be up again, since tunnels of another type may go down last.
+/// How long the tunnels of two hosts must be up again after a new key, since tunnels of another type may go
+/// down last.
 pub const REKEY_STABLE: Duration = secs(3);
-/// After this time, other hosts no longer wait for them.
+/// How long other hosts wait for two hosts whose tunnels stay down after a new key.
 pub const REKEY_LONGEST: Duration = secs(60);
 
 // XCP-ng pools.
@@ -170,8 +182,9 @@ pub const FIRST_PICTURES: Duration = secs(1);
 /// How long a disabled host still counts as enabled. A XAPI that starts disables its host for five to six
 /// seconds, and that of a master all hosts.
 pub const XAPI_START: Duration = secs(10);
-/// The same if its toolstack is seen to restart: once for the stop, and once more for the start. With xapi
-/// 26.1, a member was not live for up to 12 seconds, and disabled for up to 22 in all.
+/// How long a disabled host still counts as enabled if its toolstack is seen to restart: once for the stop,
+/// and once more for the start. With xapi 26.1, a member was not live for up to 12 seconds, and disabled for
+/// up to 22 in all.
 pub const XAPI_RESTART: Duration = secs(30);
 /// A toolstack that stops marks its host as disabled and as not live within this time. Before a shutdown, an
 /// operator has disabled the host earlier.
@@ -201,7 +214,7 @@ pub const STATUS_DELAY: Duration = secs(1);
 pub const BRIDGE_DELAY: Duration = secs(5);
 /// How long a host must be silent before it gets our CA again. Hosts need some seconds to listen after that.
 pub const CA_SILENCE: Duration = secs(10);
-/// The same for a host that joined after our CA was installed, and so most likely lacks it.
+/// Replaces [`CA_SILENCE`] for a host that joined after our CA was installed, and so most likely lacks it.
 pub const CA_NEW_HOST: Duration = secs(1);
 /// How long a pool that had our CA must show none before it gets ours again. A client that replaces the CA
 /// removes it first. If two are installed at once, the hosts get one and the pool's records the other.
@@ -214,9 +227,10 @@ pub const REMOVED_POOL: Duration = secs(10);
 
 // The history.
 
-/// A shorter fault is not recorded.
+/// How long a fault must last to be recorded as an outage. An ordinary election takes less.
 pub const OUTAGE_SHORTEST: Duration = secs(2);
-/// How long a fault must be over. Each recent outage doubles it, so a flapping link has few, long outages.
+/// How long a fault must be over before its outage ends. Each recent outage doubles this, so a flapping link
+/// has few, long outages.
 pub const OUTAGE_STABLE: Duration = secs(3);
 /// How long a migrating VM may have no port.
 pub const MIGRATION_GAP: Duration = secs(10);

@@ -8,9 +8,11 @@ const PACKETS_COUNTED: Duration = ms(84);
 const REVALIDATION: Duration = ms(asterism_model::revalidator::DEFAULT_MS as u64);
 /// How often a switch looks for new BFD sessions.
 const BFD_POLL: Duration = ms(100);
-/// A switch reconnects to its database after 1, 2 and 4 s, and then at this interval.
+/// The longest pause before a switch reconnects to its database. It tries after 1, 2 and 4 s, and then at
+/// this interval.
 const SWITCH_RECONNECT: Duration = secs(8);
-/// Two libreswan daemons that ask at the same moment: one request is repeated until it times out.
+/// How long two libreswan daemons need to connect if both ask at the same moment: one request is repeated
+/// until it times out.
 const IKE_COLLISION: Duration = secs(70);
 
 /// Asserts that these times together end before `limit`. The text says what would happen otherwise.

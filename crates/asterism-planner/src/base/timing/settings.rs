@@ -53,29 +53,34 @@ impl Settings {
         doubled(self.shortest_pause, failures).min(self.longest_pause)
     }
 
-    /// The same for calls of a pool, which are more expensive.
+    /// The pause after this number of consecutive failures of a pool's calls. It is longer than a host's,
+    /// since these calls are more expensive.
     pub(crate) fn pool_pause(&self, failures: u32) -> Duration {
-        const FIRST: u32 = 3;
-        self.pause(failures.saturating_add(FIRST))
+        const EXTRA_DOUBLINGS: u32 = 3;
+        self.pause(failures.saturating_add(EXTRA_DOUBLINGS))
     }
 }
 
 /// How long a condition must last before it counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthTimeouts {
-    /// The session and all tunnels are down. A restarted switch is back within this time.
+    /// How long a host's session and all its tunnels must be down before it is dead. A restarted switch is
+    /// back within this time.
     pub death: Duration,
-    /// All tunnels are down, and there was no session yet. A new leader needs this time to reach every host.
+    /// How long a host whose tunnels are all down may take to answer for the first time. A new leader needs
+    /// this time to reach every host.
     pub contact: Duration,
-    /// The session is up, but all tunnels are down. Longer, since the host itself is alive. Each of its
-    /// flaps doubles it.
+    /// How long all tunnels of a host that answers must be down before it is dead. Longer than `death`, since
+    /// the host itself is alive. Each of its flaps doubles this.
     pub fabric: Duration,
-    /// As before, after its IPsec daemon got new settings. Longer than the time after which a connection is
-    /// re-created.
+    /// How long lost tunnels don't count against a host that answers, after its IPsec daemon got new
+    /// settings. Longer than the time after which a connection is re-created.
     pub agreement: Duration,
-    /// No session, and no peer reports on the host. Longer than re-establishing a session takes.
+    /// How long a host on which no peer reports may have no session before it is dead. Longer than
+    /// re-establishing a session takes.
     pub silence: Duration,
-    /// Both ends answer and have the port, but BFD has never been up. Longer than any switch needs to start.
+    /// How long BFD may take to come up for the first time, when both ends answer and have the port. Longer
+    /// than any switch needs to start.
     pub come_up: Duration,
     /// The time between a change of a network's choices and the next planned change. A switch may learn an
     /// address on the wrong port while a change is in progress. It corrects this within the interval of its

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use asterism_model::{Authentication, Host, HostId, NetworkState, PoolId, PrivateNetwork, TransportName};
 
-/// An index of one state, built once for many lookups.
+/// The hosts of one state that are neither leaving nor removed, indexed once for many lookups.
 pub struct Participants<'a> {
     state: &'a NetworkState,
     /// The hosts of a pool with a certain transport. For encrypted networks, also by how the hosts
@@ -38,7 +38,7 @@ impl<'a> Participants<'a> {
         self.state.hosts().get(&host).filter(|host| host.is_participant())
     }
 
-    /// Ordered by id.
+    /// All participating hosts, ordered by id.
     pub fn all(&self) -> impl Iterator<Item = &'a Host> {
         self.state.hosts().values().filter(|host| host.is_participant())
     }

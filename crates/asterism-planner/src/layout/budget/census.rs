@@ -15,32 +15,32 @@ use crate::layout::{links::Fabric, participants::Participants};
 
 /// The tunnels of one host.
 #[derive(Clone, Copy)]
-pub(super) struct Tunnels {
-    /// Sentinels count as normal ones.
+pub(super) struct HostTunnels {
+    /// The tunnels by class. Sentinels are not chosen yet, and count as normal tunnels.
     pub sessions: Sessions,
     pub networks: u32,
 }
 
 /// The tunnels of all hosts that have any.
-pub(super) fn count(members: &Participants<'_>) -> BTreeMap<HostId, Tunnels> {
+pub(super) fn count(members: &Participants<'_>) -> BTreeMap<HostId, HostTunnels> {
     let mut census = Census::of(members);
     for (id, topology) in members.state().topologies() {
         if let Some(network) = members.state().network_or_trunk(*id) {
             census.count(network, topology);
         }
     }
-    census.close()
+    census.into_totals()
 }
 
-/// Adds up tunnels by class.
+/// A number of tunnels for each class. It is signed, since a center's entry corrects what it got as a leaf.
 #[derive(Debug, Clone, Copy, Default)]
-struct Count {
+struct CountByClass {
     normal: i64,
     fast: i64,
     mesh: i64,
 }
 
-impl Count {
+impl CountByClass {
     fn plus(self, other: Self) -> Self {
         Self {
             normal: self.normal + other.normal,
@@ -73,7 +73,7 @@ impl<'a> HostGroup<'a> {
     }
 
     /// All groups that a host belongs to.
-    fn under(host: &'a Host) -> impl Iterator<Item = Self> {
+    fn of_host(host: &'a Host) -> impl Iterator<Item = Self> {
         let encrypting = host.authentication().map(Some);
         host.transports.keys().flat_map(move |transport| {
             let ipsec = [None].into_iter().chain(encrypting);
@@ -84,29 +84,30 @@ impl<'a> HostGroup<'a> {
 
 /// The number of tunnels that every leaf of one group has.
 #[derive(Default)]
-struct Leaves {
+struct LeafTunnels {
     /// The number of networks that span the group.
     networks: u32,
     /// For hosts with active-backup bonds.
-    several: Count,
+    several: CountByClass,
     /// For hosts without them.
-    one: Count,
+    one: CountByClass,
 }
 
+/// The running totals while the networks are counted one by one.
 struct Census<'a> {
     members: &'a Participants<'a>,
     /// The number of hosts in each group, with and without bonds.
     sizes: BTreeMap<HostGroup<'a>, (i64, i64)>,
-    leaves: BTreeMap<HostGroup<'a>, Leaves>,
+    leaves: BTreeMap<HostGroup<'a>, LeafTunnels>,
     /// The additional tunnels of centers and standbys.
-    heads: BTreeMap<HostId, Count>,
+    heads: BTreeMap<HostId, CountByClass>,
 }
 
 impl<'a> Census<'a> {
     fn of(members: &'a Participants<'a>) -> Self {
         let mut sizes: BTreeMap<HostGroup<'_>, (i64, i64)> = BTreeMap::new();
         for host in members.all() {
-            for group in HostGroup::under(host) {
+            for group in HostGroup::of_host(host) {
                 let (several, one) = sizes.entry(group).or_default();
                 match host.uplinks {
                     Uplinks::Several => *several += 1,
@@ -188,18 +189,20 @@ impl<'a> Census<'a> {
         }
     }
 
-    fn close(self) -> BTreeMap<HostId, Tunnels> {
+    fn into_totals(self) -> BTreeMap<HostId, HostTunnels> {
         let of_host = |host: &Host| {
-            let groups = || HostGroup::under(host).filter_map(|group| self.leaves.get(&group));
+            let groups = || HostGroup::of_host(host).filter_map(|group| self.leaves.get(&group));
             let as_leaf = groups().map(|leaves| match host.uplinks {
                 Uplinks::Several => leaves.several,
                 Uplinks::One => leaves.one,
             });
-            let all = as_leaf.chain(self.heads.get(&host.id).copied()).fold(Count::default(), Count::plus);
+            let all = as_leaf
+                .chain(self.heads.get(&host.id).copied())
+                .fold(CountByClass::default(), CountByClass::plus);
             let [normal, fast, mesh] = [all.normal, all.fast, all.mesh].map(|it| it.try_into().unwrap_or(0));
             let sessions = Sessions { sentinels: 0, normal, fast, mesh };
             let networks = groups().map(|leaves| leaves.networks).sum();
-            (sessions.total() > 0).then_some((host.id, Tunnels { sessions, networks }))
+            (sessions.total() > 0).then_some((host.id, HostTunnels { sessions, networks }))
         };
         self.members.all().filter_map(of_host).collect()
     }

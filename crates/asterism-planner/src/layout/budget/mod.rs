@@ -25,7 +25,7 @@ use asterism_model::{
 };
 
 use crate::{base::timing, layout::participants::Participants};
-use census::Tunnels;
+use census::HostTunnels;
 use sentinels::Sentinels;
 
 /// Intervals in milliseconds for networks with fast detection, while all others use the first of
@@ -35,15 +35,21 @@ const FAST_STEPS_MS: [u32; 5] = [15, 20, 30, 50, 100];
 /// allows. Three such intervals are half a minute; by then an election has followed from other evidence.
 const STEPS_MS: [u32; 10] = [100, 150, 200, 300, 500, 1000, 2000, 3000, 5000, SLOWEST_MS];
 const SLOWEST_MS: u32 = 10_000;
-/// The interval in milliseconds to which meshes are slowed down before any other network is.
+/// The interval in milliseconds to which meshes are slowed down before any other network is. No failover
+/// waits for their BFD, so a longer interval only delays the report of a failed tunnel.
 const SLOW_MESH_MS: u32 = 1000;
 
-/// The number of networks up to which all tunnels of a host are fast. A greater budget raises this number.
-const FEW_NETWORKS: u32 = 4;
-/// The shortest intervals on a host with more networks, for each network that it has.
-const PER_NETWORK: Shortest = Shortest { sentinel_ms: 5, other_ms: 150 };
-/// Only the budget makes an interval longer than this. A new tunnel needs up to two intervals to come up.
-const IDLE_MS: u32 = 3000;
+/// The number of networks up to which all tunnels of a host are fast, and fail over without a leader. With
+/// fast BFD on all tunnels, 20 networks overload a small host (ADR 41). A greater budget raises this number.
+const MAX_NETWORKS_ALL_FAST: u32 = 4;
+/// On a host with more than [`MAX_NETWORKS_ALL_FAST`] networks, each network adds this to the shortest
+/// intervals. Each BFD packet costs the switch more when it has more bridges. Lower values would load the
+/// host more, and higher ones would slow failovers. The bound for sentinels applies only to userspace
+/// switches, and shows from 21 networks on.
+const MIN_INTERVALS_PER_NETWORK: MinIntervals = MinIntervals { sentinel_ms: 5, other_ms: 150 };
+/// The limit of [`MIN_INTERVALS_PER_NETWORK`]: only the budget makes an interval longer than this. A new
+/// tunnel needs up to two intervals to come up, so a higher limit would delay new networks and moves.
+const MIN_INTERVAL_CAP_MS: u32 = 3000;
 
 /// How many packets in a row must be lost before a tunnel is down (RFC 5880 §6.8.4, Detect Mult; the default
 /// of Open vSwitch).
@@ -60,9 +66,11 @@ pub fn wanted_ms(detection: Detection) -> u32 {
 /// Tunnels of a host that share one BFD interval.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BfdClass {
-    /// Tunnels with normal detection that stand for others.
+    /// Sentinels: the tunnels with normal detection whose failure stands for that of others on their route.
     Sentinel,
+    /// The other tunnels of stars with normal detection.
     Normal,
+    /// The tunnels of stars with fast detection.
     Fast,
     /// Direct tunnels, whatever the network's detection.
     Mesh,
@@ -85,9 +93,9 @@ pub struct Budget {
     hosts: BTreeMap<HostId, BfdLoad>,
     /// Empty while no tunnel with normal detection is slowed down.
     sentinels: Sentinels,
-    /// Of the links that lose packets.
+    /// The BFD multiplier of each link between pools that loses packets.
     multipliers: BTreeMap<PoolLink, u32>,
-    /// The pool of each host. Empty without such links.
+    /// The pool of each host. Empty while `multipliers` is.
     pools: BTreeMap<HostId, PoolId>,
 }
 
@@ -107,7 +115,7 @@ pub struct BfdLoad {
     pub mesh_ms: u32,
 }
 
-/// The number of a host's tunnels, by class.
+/// The number of a host's BFD sessions, by class. Each tunnel has one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Sessions {
     pub sentinels: u32,
@@ -124,7 +132,7 @@ impl Sessions {
 
 /// Lower bounds for intervals, except in networks with fast detection.
 #[derive(Debug, Clone, Copy, Default)]
-struct Shortest {
+struct MinIntervals {
     sentinel_ms: u32,
     other_ms: u32,
 }
@@ -132,32 +140,36 @@ struct Shortest {
 /// The longest times until a star's failed tunnel is out of use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Noticed {
-    /// Until its own BFD is down.
+    /// The time until the tunnel's own BFD is down.
     pub without_leader: Duration,
-    /// Until that, or until the leader has followed its sentinel.
+    /// The time until the tunnel's own BFD is down, or the leader has acted on its sentinel's failure.
     pub with_leader: Duration,
 }
 
 impl BfdLoad {
     /// The load of a host with this datapath, in a cluster with this budget.
-    fn on(datapath: Datapath, Tunnels { sessions, networks }: Tunnels, budget: u32) -> Self {
+    fn on(datapath: Datapath, HostTunnels { sessions, networks }: HostTunnels, budget: u32) -> Self {
         let default = ClusterSettings::default().bfd_budget;
         let weight = networks.saturating_mul(default).div_ceil(budget.max(default));
-        if weight <= FEW_NETWORKS {
-            return Self::of(sessions, budget, Shortest::default());
+        if weight <= MAX_NETWORKS_ALL_FAST {
+            return Self::of(sessions, budget, MinIntervals::default());
         }
-        let step = |ms: u32| first_step(|step| step >= (ms * weight).min(IDLE_MS));
-        let other_ms = step(PER_NETWORK.other_ms);
+        let step = |ms: u32| first_step(|step| step >= (ms * weight).min(MIN_INTERVAL_CAP_MS));
+        let other_ms = step(MIN_INTERVALS_PER_NETWORK.other_ms);
         if datapath == Datapath::System {
-            return Self::of(sessions, budget, Shortest { sentinel_ms: 0, other_ms });
+            return Self::of(sessions, budget, MinIntervals { sentinel_ms: 0, other_ms });
         }
         // The product of packets and networks stays constant, as does the cost.
-        let budget = budget.min(budget.max(default) * FEW_NETWORKS / networks);
-        Self::of(sessions, budget, Shortest { sentinel_ms: step(PER_NETWORK.sentinel_ms), other_ms })
+        let budget = budget.min(budget.max(default) * MAX_NETWORKS_ALL_FAST / networks);
+        Self::of(
+            sessions,
+            budget,
+            MinIntervals { sentinel_ms: step(MIN_INTERVALS_PER_NETWORK.sentinel_ms), other_ms },
+        )
     }
 
     /// The shortest intervals that keep the host within its budget of packets per second.
-    fn of(sessions: Sessions, budget: u32, shortest: Shortest) -> Self {
+    fn of(sessions: Sessions, budget: u32, shortest: MinIntervals) -> Self {
         // Sentinels leave a third of the budget to the other tunnels.
         let spared = first_step(|ms| rate(sessions.sentinels, ms) <= u64::from(budget) * 2 / 3);
         let load = |normal_ms: u32, fast_ms, mesh_ms: u32| Self {
@@ -177,6 +189,7 @@ impl BfdLoad {
         slow_mesh.chain(slow_fast).chain(slow_all).find(fits).unwrap_or(slowest)
     }
 
+    /// Raises all intervals to the limit of a host whose BFD had to be slowed.
     fn at_least(self, min_ms: u32) -> Self {
         let [sentinel_ms, normal_ms, fast_ms, mesh_ms] =
             CLASSES.map(|class| self.interval(class).max(min_ms));
@@ -213,15 +226,18 @@ impl BfdLoad {
         CLASSES.into_iter().map(|class| rate(self.sessions(class), self.interval(class))).sum()
     }
 
+    /// Whether all intervals are equal.
     fn has_same_steps(self, other: Self) -> bool {
         self == Self { sessions: self.sessions, budget: self.budget, ..other }
     }
 }
 
+/// The shortest of [`STEPS_MS`] that suffices, or else the longest.
 fn first_step(suffices: impl Fn(u32) -> bool) -> u32 {
     STEPS_MS.into_iter().find(|ms| suffices(*ms)).unwrap_or(SLOWEST_MS)
 }
 
+/// The packets per second of these sessions together.
 fn rate(sessions: u32, interval_ms: u32) -> u64 {
     (u64::from(sessions) * 1000).div_ceil(interval_ms.into())
 }
@@ -229,7 +245,7 @@ fn rate(sessions: u32, interval_ms: u32) -> u64 {
 impl Budget {
     pub fn of(members: &Participants<'_>) -> Self {
         let budget = members.state().settings().bfd_budget;
-        let loads = |counted: &BTreeMap<HostId, Tunnels>| -> BTreeMap<HostId, BfdLoad> {
+        let loads = |counted: &BTreeMap<HostId, HostTunnels>| -> BTreeMap<HostId, BfdLoad> {
             let load = |id, tunnels| {
                 let host = members.get(id)?;
                 Some((id, BfdLoad::on(host.datapath, tunnels, budget).at_least(host.min_bfd_ms)))
@@ -246,7 +262,7 @@ impl Budget {
         }
         let sentinels = sentinels::choose(members);
         for (host, ..) in &sentinels {
-            if let Some(Tunnels { sessions, .. }) = counted.get_mut(host) {
+            if let Some(HostTunnels { sessions, .. }) = counted.get_mut(host) {
                 sessions.sentinels += 1;
                 sessions.normal = sessions.normal.saturating_sub(1);
             }
@@ -254,9 +270,9 @@ impl Budget {
         Self { hosts: loads(&counted), sentinels, multipliers, pools }
     }
 
-    /// A host without tunnels has the shortest intervals.
+    /// The BFD load of one host. A host without tunnels has the shortest intervals.
     pub fn host(&self, host: HostId) -> BfdLoad {
-        let unloaded = || BfdLoad::of(Sessions::default(), u32::MAX, Shortest::default());
+        let unloaded = || BfdLoad::of(Sessions::default(), u32::MAX, MinIntervals::default());
         self.hosts.get(&host).copied().unwrap_or_else(unloaded)
     }
 
@@ -280,7 +296,8 @@ impl Budget {
         Duration::from_millis(one.max(other).into()) * self.multiplier(ends).unwrap_or(LOST_IN_A_ROW)
     }
 
-    /// The same for a star's tunnel, for which a sentinel may stand.
+    /// The longest times until a star's failed tunnel is out of use, with and without a leader that watches
+    /// its sentinel.
     pub fn noticed(&self, network: &PrivateNetwork, ends: [HostId; 2]) -> Noticed {
         let class = self.class(network, ends);
         let without_leader = self.noticed_within(ends, class);

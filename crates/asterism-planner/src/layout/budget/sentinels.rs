@@ -41,7 +41,8 @@ pub(super) fn choose(members: &Participants<'_>) -> Sentinels {
     sentinels
 }
 
-/// What decides whether a tunnel's packets arrive.
+/// A key that is equal for tunnels that fail together: those with the same two addresses, encapsulation and
+/// encryption.
 pub(super) fn route(network: &PrivateNetwork, one: &Host, other: &Host) -> impl Ord + use<> {
     let mut ends = [one, other].map(|host| (host.id, network.transport_of(host).map(|it| it.reached_at())));
     ends.sort_unstable();

@@ -10,7 +10,7 @@ use super::*;
 use crate::{layout::links::Fabric, rows::target::Targets, testing::state};
 
 fn load([sentinels, normal, fast, mesh]: [u32; 4], budget: u32) -> BfdLoad {
-    BfdLoad::of(Sessions { sentinels, normal, fast, mesh }, budget, Shortest::default())
+    BfdLoad::of(Sessions { sentinels, normal, fast, mesh }, budget, MinIntervals::default())
 }
 
 proptest! {

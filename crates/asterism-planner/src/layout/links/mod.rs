@@ -17,17 +17,17 @@ use asterism_model::{
 
 use crate::layout::participants::Participants;
 
-/// A network's choices, without hosts that have left.
+/// The tunnels of one network, derived on demand from its choices. Hosts that have left have none.
 pub struct Fabric<'a> {
     members: &'a Participants<'a>,
     network: &'a PrivateNetwork,
     topology: &'a Topology,
-    /// Of the pool-center and of the next one. Computed on first use.
-    roots: OnceCell<[Heads<'a>; 2]>,
+    /// The center and standby of the pool-center, and those of the next pool-center. Computed on first use.
+    roots: OnceCell<[CenterAndStandby<'a>; 2]>,
 }
 
 impl<'a> Fabric<'a> {
-    /// `None` if the network has no topology yet.
+    /// The network with its current choices. `None` if it has no topology yet.
     pub fn of(members: &'a Participants<'a>, network: &'a PrivateNetwork) -> Option<Self> {
         let topology = members.state().topologies().get(&network.id)?;
         Some(Self::with(members, network, topology))
@@ -55,7 +55,7 @@ impl<'a> Fabric<'a> {
     pub fn gateways(&self) -> impl Iterator<Item = &'a Host> {
         let pool =
             self.topology.directed.and_then(|_| Some(self.members.state().gateway_of(self.network)?.0));
-        let Heads { center, standby } = self.heads(pool.and_then(|_| self.root_star()));
+        let CenterAndStandby { center, standby } = self.heads(pool.and_then(|_| self.root_star()));
         let standby = standby.filter(|(host, _)| host.uplinks == Uplinks::Several);
         center.into_iter().chain(standby).map(|(host, _)| host).filter(move |host| Some(host.pool) == pool)
     }
@@ -77,7 +77,7 @@ impl<'a> Fabric<'a> {
                     [root.center, root.standby]
                 }
             };
-            return self.possible(host, peers);
+            return self.possible_uplinks(host, peers);
         }
         let peers = match rank {
             Rank::Root => [None; 5],
@@ -88,11 +88,16 @@ impl<'a> Fabric<'a> {
             Rank::Standby => [own.center, root.center, root.standby, next.center, next.standby],
             Rank::Leaf => [own.center, own.standby, None, None, None],
         };
-        self.possible(host, peers)
+        self.possible_uplinks(host, peers)
     }
 
-    /// The hosts above to which the host has a tunnel, by preference.
-    fn possible<const N: usize>(&self, host: &Host, peers: [Option<(&Host, &Star)>; N]) -> UplinkPeers {
+    /// The candidates in `peers` to which `host` has a tunnel, in their order. A host without bonds gets only
+    /// the first.
+    fn possible_uplinks<const N: usize>(
+        &self,
+        host: &Host,
+        peers: [Option<(&Host, &Star)>; N],
+    ) -> UplinkPeers {
         let limit = match host.uplinks {
             Uplinks::Several => peers.len(),
             Uplinks::One => 1,
@@ -139,7 +144,7 @@ impl<'a> Fabric<'a> {
         self.is_left_by(host, rank, below)
     }
 
-    /// Whether a host of the former pool-center is to be left by one below it.
+    /// Whether `below` must stop using `host`, because the pool of `host` ceases to be the pool-center.
     fn is_left_by(&self, host: &Host, rank: Rank, below: &Host) -> bool {
         let Some(next) = self.topology.next_pool.filter(|next| next.is_drained) else {
             return false;
@@ -205,13 +210,14 @@ impl<'a> Fabric<'a> {
         [&*self.uplinks(host), &self.downlinks(host), &self.direct_peers(host)].concat()
     }
 
+    /// The role of a host in the network. `None` if it takes no part, or its pool has no star.
     pub fn rank(&self, host: &Host) -> Option<Rank> {
         self.takes_part(host.id).and_then(|host| self.topology.rank(host.id, host.pool))
     }
 
-    fn heads(&self, star: Option<&'a Star>) -> Heads<'a> {
+    fn heads(&self, star: Option<&'a Star>) -> CenterAndStandby<'a> {
         let head = |host: Option<HostId>| self.takes_part(host?).zip(star);
-        Heads {
+        CenterAndStandby {
             center: head(star.map(|star| star.center.holder)),
             standby: head(star.and_then(|star| star.standby)),
         }
@@ -225,7 +231,8 @@ impl<'a> Fabric<'a> {
         self.network.pools.contains_key(&pool).then(|| self.topology.stars.get(&pool)).flatten()
     }
 
-    /// A choice may still name a host that was removed or has left the network. Such a host has no tunnels.
+    /// The host, if it takes part in the network. A choice may still name a host that was removed or has left
+    /// the network. Such a host has no tunnels.
     pub(crate) fn takes_part(&self, host: HostId) -> Option<&'a Host> {
         self.members.get(host).filter(|host| self.network.spans(host))
     }
@@ -254,12 +261,12 @@ impl<'a> Fabric<'a> {
 /// The uplinks of one host, by preference. Stored inline, since it is computed very often.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct UplinkPeers {
-    hosts: [HostId; MOST_UPLINKS],
+    hosts: [HostId; MAX_UPLINKS],
     count: usize,
 }
 
 /// The most uplinks of a host in a network: its own center, and the centers and standbys of two other stars.
-const MOST_UPLINKS: usize = 5;
+const MAX_UPLINKS: usize = 5;
 
 impl UplinkPeers {
     fn push(&mut self, host: HostId) {
@@ -272,7 +279,7 @@ impl UplinkPeers {
 
 impl Default for UplinkPeers {
     fn default() -> Self {
-        Self { hosts: [HostId(0); MOST_UPLINKS], count: 0 }
+        Self { hosts: [HostId(0); MAX_UPLINKS], count: 0 }
     }
 }
 
@@ -292,7 +299,7 @@ impl Deref for UplinkPeers {
 
 impl IntoIterator for UplinkPeers {
     type Item = HostId;
-    type IntoIter = Take<array::IntoIter<HostId, MOST_UPLINKS>>;
+    type IntoIter = Take<array::IntoIter<HostId, MAX_UPLINKS>>;
 
     fn into_iter(self) -> Self::IntoIter {
         self.hosts.into_iter().take(self.count)
@@ -300,7 +307,7 @@ impl IntoIterator for UplinkPeers {
 }
 
 /// The center and the standby of a star, if they take part in the network.
-struct Heads<'a> {
+struct CenterAndStandby<'a> {
     center: Option<(&'a Host, &'a Star)>,
     standby: Option<(&'a Host, &'a Star)>,
 }

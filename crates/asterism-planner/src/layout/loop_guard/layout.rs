@@ -14,7 +14,7 @@ pub struct Layout {
 }
 
 impl Layout {
-    /// Takes, for each port, whether it is protected and its peers.
+    /// Builds a layout from each port's protection and peers.
     pub fn of_ports(ports: impl Iterator<Item = (bool, impl IntoIterator<Item = HostId>)>) -> Self {
         let mut entries = Vec::with_capacity(ports.size_hint().0 + 1);
         let mut add = |peers: &mut dyn Iterator<Item = HostId>| {
@@ -28,11 +28,11 @@ impl Layout {
             if is_protected { protected.extend(peers) } else { add(&mut peers.into_iter()) }
         }
         add(&mut protected.into_iter());
-        Self::of(entries)
+        Self::of_entries(entries)
     }
 
-    /// Of several entries for one peer, the last one counts.
-    fn of(mut entries: Vec<(HostId, HostId)>) -> Self {
+    /// Builds a layout from peers with their ports. Of several entries for one peer, the last one counts.
+    fn of_entries(mut entries: Vec<(HostId, HostId)>) -> Self {
         entries.reverse();
         entries.sort_by_key(|(peer, _)| *peer);
         entries.dedup_by_key(|(peer, _)| *peer);
@@ -41,7 +41,7 @@ impl Layout {
 
     /// Adds the ports of another layout.
     pub fn extend(&mut self, other: &Self) {
-        *self = Self::of(self.entries().chain(other.entries()).collect());
+        *self = Self::of_entries(self.entries().chain(other.entries()).collect());
     }
 
     /// Adds a tunnel to the port that contains the tunnel to `member`.
@@ -70,12 +70,12 @@ impl Layout {
         Some(self.ports[place].1)
     }
 
-    /// A port with several tunnels.
+    /// The first port with several tunnels, if there is one.
     pub fn bond(&self) -> Option<HostId> {
         self.entries().find(|(peer, port)| peer != port).map(|(_, port)| port)
     }
 
-    /// Whether there is more than one port.
+    /// Whether the host may forward frames from one tunnel to another: it has more than one port.
     pub fn passes_on(&self) -> bool {
         self.ports.windows(2).any(|pair| pair[0].1 != pair[1].1)
     }
@@ -100,7 +100,7 @@ impl PartialEq for Layout {
     }
 }
 
-/// The peers of each port, for readers.
+/// Shows the peers of each port, joined by `+`.
 impl fmt::Display for Layout {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut ports: BTreeMap<HostId, Vec<String>> = BTreeMap::new();

@@ -1,5 +1,26 @@
 //! Keeps a network free of loops while its hosts are reprogrammed one by one, in any order.
 //!
+//! # Example
+//!
+//! Host `a` was the center of `b` and `c`, and can no longer be reached. `b` has replaced it. Then the role
+//! moves on to `c`, whose target has a port to `a` and one to `b`.
+//!
+//! ```text
+//!       a         a: a port to b, and one to c (as last seen)
+//!      / :        b: a port to a, and one to c
+//!     b---c       c: a port to b; it should get one to a
+//! ```
+//!
+//! 1. The leader compares `c` with its target, and asks [`Ledger::withheld`] which tunnels must wait.
+//! 2. `a` may still forward frames between `b` and `c`, and `b` between `a` and `c`. So a broadcast that `c`
+//!    sent to `a` might return from `b`, and circle forever.
+//! 3. `c` keeps its tunnel to `b`, which is in use. The new tunnel to `a` is *withheld*: the transaction for
+//!    `c` has everything else.
+//! 4. `b` becomes a leaf of `c`. When its switch has applied that, its port to `a` is gone from the ledger.
+//! 5. No path leads from `a` back to `c` any more. The leader compares `c` again, and writes the tunnel.
+//!
+//! # The rule
+//!
 //! A tunnel carries frames only if both ends have its interface. A host forwards frames only between *ports*:
 //! of a bond's members, one is in use. During a change, hosts have ports of different ages. An old center
 //! that can't be reached still has all of its ports. A host whose answer is outstanding has the old or the
@@ -7,6 +28,8 @@
 //! [`Ledger`] records everything that a host may have. A new tunnel is permitted only if no loop of
 //! *possible* links goes through it. What a decision leaves on a host for a while, such as an old member of a
 //! bond beside the new ones, is part of the decision.
+//!
+//! # Proof and special cases
 //!
 //! **Why this is sufficient.** Suppose that there is a loop of live links. It enters and leaves each of its
 //! hosts through two different ports. Each of these hosts got its two tunnels into different ports by one
@@ -53,21 +76,23 @@ use asterism_model::{HostId, NetworkId};
 pub use layout::Layout;
 
 use crate::base::scope::Scope;
-use paths::Paths;
+use paths::ReturnPaths;
 
-/// Peers by network.
+pub use NetworkLedger as Within;
+
+/// For each network, the peers of some of a host's tunnels.
 pub type Peers = BTreeMap<NetworkId, BTreeSet<HostId>>;
 
-/// Layouts by network.
+/// The ports of one host, in each of its networks.
 pub type Layouts = BTreeMap<NetworkId, Layout>;
 
-/// What each host may have now. An unknown host may have anything.
+/// The ports that each host may have at this moment. An unknown host may have any.
 #[derive(Debug, Default)]
 pub struct Ledger {
-    networks: BTreeMap<NetworkId, Holdings>,
+    networks: BTreeMap<NetworkId, LayoutsByHost>,
     /// The known hosts, and the networks in which they have ports.
     known: BTreeMap<HostId, BTreeSet<NetworkId>>,
-    /// Those of them with [`Certainty::Rows`].
+    /// The known hosts whose switch has not caught up with its database ([`Certainty::Rows`]).
     lagging: BTreeSet<HostId>,
     /// The layout that each host was last sent, until any host of the network shows something unexpected.
     permitted: BTreeMap<NetworkId, BTreeMap<HostId, Layout>>,
@@ -76,26 +101,28 @@ pub struct Ledger {
 /// What the layouts of a claimed host cover.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Certainty {
-    /// Only its database. The switch has not caught up since the claim, and may use any earlier ports.
+    /// The layouts cover only the host's database. Its switch has not caught up since the claim, and may use
+    /// any earlier ports.
     Rows,
-    /// Also all ports that its switch may use.
+    /// The layouts also cover all ports that the host's switch may use.
     Switch,
 }
 
 /// What the hosts of one network may have.
-type Holdings = BTreeMap<HostId, Holder>;
+type LayoutsByHost = BTreeMap<HostId, PossibleLayouts>;
 
-/// A host has one of these layouts. Most have a single one, which is stored inline.
+/// The layouts of which a host has one, in one network. Most hosts have a single one, which is stored inline.
 #[derive(Debug)]
-enum Holder {
-    /// With one port.
+enum PossibleLayouts {
+    /// One layout, with one port.
     Leaf(Layout),
-    /// With several ports.
+    /// One layout, with several ports.
     Center(Layout),
+    /// Several layouts, while a change is in progress.
     Changing(Vec<Layout>),
 }
 
-impl Holder {
+impl PossibleLayouts {
     fn of(layouts: &[&Layout]) -> Self {
         match layouts {
             [only] if only.passes_on() => Self::Center(Layout::clone(only)),
@@ -120,7 +147,7 @@ impl Holder {
     }
 }
 
-/// The priority of a tunnel that a host should have.
+/// The priority of a tunnel that a host should have, highest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Want {
     /// An existing uplink in use. Without it, traffic would wait until the bond has found another path.
@@ -133,6 +160,14 @@ pub enum Want {
     Spare,
     /// A new tunnel whose peer does not answer.
     Prepare,
+}
+
+/// The order in which a host's tunnels are granted. Of two that would close a loop the later one is withheld,
+/// so the more important comes first. The peer's id breaks ties.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct GrantOrder {
+    want: Want,
+    peer: HostId,
 }
 
 impl Ledger {
@@ -164,7 +199,7 @@ impl Ledger {
                 if !layouts.iter().all(|layout| expected.contains(layout)) {
                     self.permitted.remove(network);
                 }
-                self.networks.entry(*network).or_default().insert(host, Holder::of(&layouts));
+                self.networks.entry(*network).or_default().insert(host, PossibleLayouts::of(&layouts));
                 changed.insert(*network);
             }
             true
@@ -197,12 +232,12 @@ impl Ledger {
             if layout.passes_on() {
                 self.permitted.entry(*network).or_default().insert(host, layout.clone());
             }
-            let holdings = self.networks.entry(*network).or_default();
+            let by_host = self.networks.entry(*network).or_default();
             let mut layouts: Vec<&Layout> =
-                holdings.get(&host).into_iter().flat_map(Holder::layouts).collect();
+                by_host.get(&host).into_iter().flat_map(PossibleLayouts::layouts).collect();
             if !layouts.contains(&layout) {
                 layouts.push(layout);
-                holdings.insert(host, Holder::of(&layouts));
+                by_host.insert(host, PossibleLayouts::of(&layouts));
             }
         }
     }
@@ -219,9 +254,9 @@ impl Ledger {
 
     fn remove(&mut self, network: NetworkId, host: HostId) {
         self.permitted.remove(&network);
-        if let Some(holdings) = self.networks.get_mut(&network) {
-            holdings.remove(&host);
-            if holdings.is_empty() {
+        if let Some(by_host) = self.networks.get_mut(&network) {
+            by_host.remove(&host);
+            if by_host.is_empty() {
                 self.networks.remove(&network);
             }
         }
@@ -237,8 +272,9 @@ impl Ledger {
         self.within(network).holders()
     }
 
-    pub fn within(&self, network: NetworkId) -> Within<'_> {
-        Within { ledger: self, holdings: self.networks.get(&network) }
+    /// The part of the ledger about one network.
+    pub fn within(&self, network: NetworkId) -> NetworkLedger<'_> {
+        NetworkLedger { ledger: self, by_host: self.networks.get(&network) }
     }
 
     /// Whether the host has just the wanted layout, and got it by a decision. Only an unexpected change could
@@ -259,9 +295,12 @@ impl Ledger {
         !self.withheld(network, host, wanted, &wants).is_empty()
     }
 
-    /// The tunnels that `host` should have but must not get yet, by peer. `wanted` is by priority. Tunnels to
-    /// unknown hosts come last, when all others are linked at both ends, since such a host may be connected
-    /// to any other.
+    /// The peers whose tunnels `host` should have but must not get yet. `wanted` is the host's target, and
+    /// `wants` has the priority of each tunnel in it.
+    ///
+    /// Tunnels are granted by priority, each unless it might close a loop with one that was granted before.
+    /// Tunnels to unknown hosts come last, when all others are linked at both ends, since such a host may be
+    /// connected to any other.
     pub fn withheld(
         &self,
         network: NetworkId,
@@ -272,54 +311,59 @@ impl Ledger {
         if !wanted.passes_on() {
             return BTreeSet::new();
         }
-        let its = self.within(network);
+        let hosts = self.within(network);
         // A port without its other end is no link. The other end is decided later, when this port is known.
-        let mut live: Vec<(Want, HostId)> = wants
+        let mut live: Vec<GrantOrder> = wants
             .iter()
-            .filter(|(peer, _)| its.may_have(**peer, host))
-            .map(|(peer, want)| (*want, *peer))
+            .filter(|(peer, _)| hosts.may_have(**peer, host))
+            .map(|(peer, want)| GrantOrder { want: *want, peer: *peer })
             .collect();
-        let peers: BTreeSet<HostId> = live.iter().map(|(_, peer)| *peer).collect();
-        let before = self.last_permitted(network, host).map_or(its.layouts(host), std::slice::from_ref);
-        let decision = Decision { before, wanted };
-        if !decision.passes_on(&peers) {
+        let peers: BTreeSet<HostId> = live.iter().map(|tunnel| tunnel.peer).collect();
+        let before = self.last_permitted(network, host).map_or(hosts.layouts(host), std::slice::from_ref);
+        let change = LayoutChange { before, wanted };
+        if !change.passes_on(&peers) {
             return BTreeSet::new();
         }
         // No loop goes through a host with one port, which excludes most peers at once.
-        let passes_on = |peer: &HostId| its.holder(*peer).is_some_and(Holder::passes_on);
-        let there: BTreeSet<HostId> =
-            peers.iter().copied().filter(|peer| its.has(host, *peer) && passes_on(peer)).collect();
-        let (may_be_in_loop, sets_apart) = (decision.passes_on(&there), decision.sets_any_apart(&peers));
-        if !may_be_in_loop && !sets_apart {
+        let passes_on = |peer: &HostId| hosts.holder(*peer).is_some_and(PossibleLayouts::passes_on);
+        let existing: BTreeSet<HostId> =
+            peers.iter().copied().filter(|peer| hosts.has(host, *peer) && passes_on(peer)).collect();
+        let (may_be_in_loop, separates_more) =
+            (change.passes_on(&existing), change.newly_separates_any(&peers));
+        if !may_be_in_loop && !separates_more {
             return BTreeSet::new();
         }
-        let paths = Paths { network: its, host, wanted, live: &peers, passes_unknown: true };
-        let may_close_any = paths.come_back_elsewhere();
-        let ring = Paths { live: &there, passes_unknown: false, ..paths };
-        let ring = (may_close_any && may_be_in_loop && ring.come_back_elsewhere()).then_some(ring);
+        // Two searches: for a loop that might close, and for one that exists already among known hosts.
+        let paths = ReturnPaths { network: hosts, host, wanted, live: &peers, crosses_unknown_hosts: true };
+        let may_close_any = paths.may_return_by_another_port();
+        let existing_loop = ReturnPaths { live: &existing, crosses_unknown_hosts: false, ..paths };
+        let existing_loop = (may_close_any && may_be_in_loop && existing_loop.may_return_by_another_port())
+            .then_some(existing_loop);
         let is_safe = || !may_close_any && peers.iter().all(|peer| self.is_known(*peer));
-        if (ring.is_none() && !sets_apart) || is_safe() {
+        if (existing_loop.is_none() && !separates_more) || is_safe() {
             return BTreeSet::new();
         }
         let are_linked = wants.iter().all(|(peer, want)| match want {
-            Want::Lead | Want::Keep | Want::Link => !self.is_known(*peer) || its.may_have(*peer, host),
+            Want::Lead | Want::Keep | Want::Link => !self.is_known(*peer) || hosts.may_have(*peer, host),
             Want::Spare | Want::Prepare => true,
         });
         // An existing tunnel is removed only if this makes room for a working link.
-        let makes_room = live.iter().any(|(want, _)| *want == Want::Link);
-        let (mut may_connect, mut connects) = (paths.connects(), ring.as_ref().map(Paths::connects));
+        let makes_room = live.iter().any(|tunnel| tunnel.want == Want::Link);
+        let (mut may_connect, mut connects) =
+            (paths.connects(), existing_loop.as_ref().map(ReturnPaths::connects));
         let mut granted: Vec<HostId> = Vec::new();
         let mut withheld = BTreeSet::new();
         live.sort_unstable();
-        for (want, peer) in live {
+        for GrantOrder { want, peer } in live {
             let mut closes = |is_asked: &dyn Fn(HostId, HostId) -> bool| {
                 may_close_any
                     && granted.iter().any(|other| is_asked(peer, *other) && may_connect(peer, *other))
             };
-            let may_close_loop = closes(&|one, other| decision.sets_apart(one, other));
-            let closes_loop = connects.as_mut().filter(|_| there.contains(&peer)).is_some_and(|connects| {
-                granted.iter().any(|other| wanted.separates(peer, *other) && connects(peer, *other))
-            });
+            let may_close_loop = closes(&|one, other| change.newly_separates(one, other));
+            let closes_loop =
+                connects.as_mut().filter(|_| existing.contains(&peer)).is_some_and(|connects| {
+                    granted.iter().any(|other| wanted.separates(peer, *other) && connects(peer, *other))
+                });
             let is_granted = !may_close_loop
                 && !closes_loop
                 && match want {
@@ -337,23 +381,24 @@ impl Ledger {
     }
 }
 
-/// What the hosts of one network may have.
+/// The part of the [`Ledger`] about one network.
 #[derive(Clone, Copy)]
-pub struct Within<'a> {
+pub struct NetworkLedger<'a> {
     ledger: &'a Ledger,
-    holdings: Option<&'a Holdings>,
+    by_host: Option<&'a LayoutsByHost>,
 }
 
-impl<'a> Within<'a> {
-    fn holder(self, host: HostId) -> Option<&'a Holder> {
-        self.holdings?.get(&host)
+impl<'a> NetworkLedger<'a> {
+    fn holder(self, host: HostId) -> Option<&'a PossibleLayouts> {
+        self.by_host?.get(&host)
     }
 
     /// What a known host may have.
     fn layouts(self, host: HostId) -> &'a [Layout] {
-        self.holder(host).map_or(&[], Holder::layouts)
+        self.holder(host).map_or(&[], PossibleLayouts::layouts)
     }
 
+    /// Whether `host` has a tunnel to `peer` in a recorded layout, or is unknown.
     fn may_have(self, host: HostId, peer: HostId) -> bool {
         self.has(host, peer) || !self.ledger.is_known(host)
     }
@@ -373,32 +418,34 @@ impl<'a> Within<'a> {
     }
 
     fn holders(self) -> impl Iterator<Item = HostId> {
-        self.holdings.into_iter().flatten().map(|(host, _)| *host)
+        self.by_host.into_iter().flatten().map(|(host, _)| *host)
     }
 }
 
-/// What a host has, and what it should have.
-struct Decision<'a> {
+/// The ports that a host has, and those that it should have.
+struct LayoutChange<'a> {
     /// The layout of the last decision. Without one, all that the host may have.
     before: &'a [Layout],
     wanted: &'a Layout,
 }
 
-impl Decision<'_> {
+impl LayoutChange<'_> {
     /// Whether the host would forward frames between any of these tunnels: they are in more than one port.
     fn passes_on(&self, peers: &BTreeSet<HostId>) -> bool {
         let mut ports = peers.iter().filter_map(|peer| self.wanted.port_of(*peer));
         ports.next().is_some_and(|first| ports.any(|port| port != first))
     }
 
-    /// Whether the host would forward frames between these tunnels, but does not do so now.
-    fn sets_apart(&self, one: HostId, other: HostId) -> bool {
+    /// Whether the change lets the host forward frames between two tunnels, where it may not have done so
+    /// before.
+    fn newly_separates(&self, one: HostId, other: HostId) -> bool {
         let are_apart = !self.before.is_empty() && self.before.iter().all(|it| it.separates(one, other));
         self.wanted.separates(one, other) && !are_apart
     }
 
-    /// Whether there are two such tunnels: one is new beside another port, or a port is split.
-    fn sets_any_apart(&self, peers: &BTreeSet<HostId>) -> bool {
+    /// Whether the change newly separates any two of these tunnels: one is new beside another port, or a port
+    /// is split.
+    fn newly_separates_any(&self, peers: &BTreeSet<HostId>) -> bool {
         let [before] = self.before else { return true };
         if before == self.wanted {
             return false;

@@ -9,31 +9,32 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::HostId;
 
-use super::{Layout, Within};
+use super::{Layout, NetworkLedger};
 
-/// The paths around one host in one network.
-pub(super) struct Paths<'a> {
-    pub network: Within<'a>,
+/// A search for the paths that leave one host and return to it, in one network.
+pub(super) struct ReturnPaths<'a> {
+    pub network: NetworkLedger<'a>,
     pub host: HostId,
     /// The ports that the host should have.
     pub wanted: &'a Layout,
     /// The peers that may have a tunnel to the host, which wants one to them.
     pub live: &'a BTreeSet<HostId>,
     /// Whether unknown hosts may forward frames.
-    pub passes_unknown: bool,
+    pub crosses_unknown_hosts: bool,
 }
 
-/// A path goes from one host to the next. Its label says where it started.
+/// One step of a path, from a host to the next.
 #[derive(Clone, Copy)]
 struct Hop {
     from: HostId,
     to: HostId,
+    /// Where the path has left the searching host: the port or the peer.
     label: HostId,
 }
 
-impl Paths<'_> {
+impl ReturnPaths<'_> {
     /// Whether a path that has left to a live peer may return over another port.
-    pub fn come_back_elsewhere(&self) -> bool {
+    pub fn may_return_by_another_port(&self) -> bool {
         let (wanted, bond) = (self.wanted, self.wanted.bond());
         let sources = self.live.iter().filter_map(|peer| Some((*peer, wanted.port_of(*peer)?)));
         self.returns(sources.filter(|(_, port)| Some(*port) != bond)).any(|hop| {
@@ -41,7 +42,8 @@ impl Paths<'_> {
         })
     }
 
-    /// Whether a path leaves to one of two peers in different ports and returns from the other.
+    /// Returns a test for two peers in different ports: whether a path leaves to one and returns from the
+    /// other.
     pub fn connects(&self) -> impl FnMut(HostId, HostId) -> bool {
         let bond = self.wanted.bond();
         let mut returns: BTreeMap<HostId, BTreeSet<HostId>> = BTreeMap::new();
@@ -58,7 +60,7 @@ impl Paths<'_> {
         let Self { network, host, .. } = *self;
         let mut open: Vec<Hop> =
             sources.into_iter().map(|(to, label)| Hop { from: host, to, label }).collect();
-        let mut unknown = Labels::default();
+        let mut unknown = TwoLabels::default();
         let mut passages: BTreeMap<(HostId, usize), Passages> = BTreeMap::new();
         std::iter::from_fn(move || {
             while let Some(hop @ Hop { from, to, label }) = open.pop() {
@@ -66,7 +68,7 @@ impl Paths<'_> {
                     return Some(hop);
                 }
                 let Some(layouts) = network.forwarding(to) else {
-                    if self.passes_unknown && unknown.insert(label) {
+                    if self.crosses_unknown_hosts && unknown.insert(label) {
                         open.extend(self.leave_unknown(label));
                     }
                     continue;
@@ -81,7 +83,8 @@ impl Paths<'_> {
         })
     }
 
-    /// All unknown hosts count as one: any two may be linked, and each to every host with a tunnel to it.
+    /// The hops by which a path may continue from an unknown host. All unknown hosts count as one: any two
+    /// may be linked, and each to every host with a tunnel to it.
     fn leave_unknown(&self, label: HostId) -> impl Iterator<Item = Hop> {
         let own = self.live.iter().map(|peer| (*peer, self.host));
         let others = self.network.holders().filter(|holder| *holder != self.host).flat_map(|holder| {
@@ -96,9 +99,9 @@ impl Paths<'_> {
 
 /// A set of at most two labels.
 #[derive(Default)]
-struct Labels([Option<HostId>; 2]);
+struct TwoLabels([Option<HostId>; 2]);
 
-impl Labels {
+impl TwoLabels {
     /// Whether the label is new and there was room for it.
     fn insert(&mut self, label: HostId) -> bool {
         let place = self.0.iter_mut().find(|known| known.is_none_or(|known| known == label));
@@ -110,12 +113,13 @@ impl Labels {
 #[derive(Default)]
 struct Passages([Option<Passage>; 2]);
 
+/// How the paths with one label have crossed one layout of a host.
 struct Passage {
     label: HostId,
-    /// The port by which it has not left yet, since it has entered only there.
+    /// The port by which the label has not left yet, since it has entered only there.
     left_out: Option<HostId>,
-    /// Further labels that have left by this port.
-    others: Labels,
+    /// Further labels that have left by the port `left_out`.
+    others: TwoLabels,
 }
 
 impl Passages {
@@ -133,7 +137,7 @@ impl Passages {
                 }
             }
             Some(free) => {
-                *free = Some(Passage { label, left_out: Some(entry), others: Labels::default() });
+                *free = Some(Passage { label, left_out: Some(entry), others: TwoLabels::default() });
                 leave_by(&|_| true);
             }
             None => {

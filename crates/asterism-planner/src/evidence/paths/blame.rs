@@ -1,5 +1,27 @@
 //! Finds whose fault a bad path is, by comparing it with others.
 //!
+//! # Example
+//!
+//! One pool has the center `a` and the leaves `b`, `c` and `d`. A bad cable at `a` loses 2 % of all packets.
+//!
+//! ```text
+//!        a            a-b, a-c, a-d   have tunnels, and lose packets
+//!      / | \
+//!     b  c  d         b-c, b-d, c-d   have no tunnels, and lose nothing
+//! ```
+//!
+//! 1. A test of the path `a-b` misses a packet. The cause may be `a`, `b`, or the network between them.
+//! 2. The next rounds add `c` and `d` as *witnesses*, and test all six paths among the four hosts.
+//! 3. `a-b` keeps losing packets, so it has a fault. Meanwhile `b-c` carries enough packets without a loss
+//!    to be clearly better. So `b` is not the cause, and accuses `a`. One accuser is not enough, since only
+//!    the path `a-b` might be bad.
+//! 4. `a-c` has a fault too, and `c` accuses `a` in the same way. No host has a clearly better path to `a`.
+//!    So `a` is *sick*, and hands its role over to a healthy host.
+//!
+//! If only `a-b` had lost packets, both `a` and `b` would have a better path, and no host would be sick.
+//!
+//! # Rules
+//!
 //! A peer *accuses* a host if its path to that host has a fault, while its path to a comparable host is
 //! clearly better.
 //!
@@ -16,47 +38,57 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{NetworkState, PoolId, PoolLink};
 
-use super::{End, Fault, History, Pair, PathTable};
+use super::{End, Fault, Pair, PathHistory, PathTable};
 use crate::base::{tick::Tick, timing};
 
-/// Fewer bad paths could be those of one host.
-const PATHS_OF_A_POOL: usize = 3;
+/// The number of bad paths from which a whole pool may be blamed. Fewer could be the paths of one host.
+const MIN_PATHS_TO_BLAME_POOL: usize = 3;
 
 /// The fault of a sick host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sickness {
-    /// The host is its first end.
+    /// The faults of the host's paths, merged and seen from the host: the first count is of what it sends.
     pub fault: Fault,
     /// When the first packet was missed.
     pub since: Tick,
+    /// When the latest test of these paths began.
     pub measured_at: Tick,
 }
 
-/// What is to blame if no host is.
+/// What is to blame for the fault of a path, if no host is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Culprit {
+    /// The link between two pools: no path over it is clearly better.
     Link(PoolLink),
+    /// The physical network of a pool: several of its paths are bad, and none is clearly better.
     Pool(PoolId),
+    /// Only this path: both of its ends have a clearly better one.
     Path,
+    /// There are too few other paths to tell.
     Unknown,
 }
 
 impl PathTable {
+    /// Decides anew which hosts are sick or suspected, and what is to blame for each remaining fault.
     pub(super) fn assign_blame(&mut self, state: &NetworkState, now: Tick) {
         let paths = self.paths.iter().take(if self.is_troubled() { usize::MAX } else { 0 });
-        let comparison = Comparison::of(state, paths.map(|(pair, path)| (*pair, &path.history)));
+        let comparison = PathComparison::of(state, paths.map(|(pair, path)| (*pair, &path.history)));
         let mut sick = BTreeMap::new();
         for end in comparison.by_end.keys() {
             let (known, Some(found)) = (self.sick.get(end), comparison.sickness(*end)) else { continue };
-            // A sick host needs no further witnesses.
-            if known.is_some() || comparison.convicts(*end) {
+            // A host that is sick already stays so while it has a fault, even without accusers.
+            if known.is_some() || comparison.is_to_blame(*end) {
                 sick.insert(*end, Sickness { since: known.unwrap_or(&found).since, ..found });
             }
         }
-        let is_open = |pair: &Pair| !pair.iter().any(|end| sick.contains_key(end));
-        let culprits = comparison.culprits(is_open);
-        self.suspects =
-            comparison.by_end.keys().copied().filter(|end| comparison.suspects(*end, is_open)).collect();
+        let is_unexplained = |pair: &Pair| !pair.iter().any(|end| sick.contains_key(end));
+        let culprits = comparison.culprits(is_unexplained);
+        self.suspects = comparison
+            .by_end
+            .keys()
+            .copied()
+            .filter(|end| comparison.is_suspect(*end, is_unexplained))
+            .collect();
         for end in Vec::from_iter(self.sick.keys().copied().filter(|end| !sick.contains_key(end))) {
             self.recover(end, now);
         }
@@ -64,7 +96,8 @@ impl PathTable {
         self.paths.iter_mut().for_each(|(pair, path)| path.culprit = culprits.get(pair).copied());
     }
 
-    /// One healed path shows that a sick host is well. Its other paths start anew, so that they blame nobody.
+    /// Ends the sickness of a host, for which one healed path is enough. Its other paths lose their history,
+    /// so that their old losses blame nobody else.
     pub(super) fn recover(&mut self, end: End, now: Tick) {
         if self.sick.remove(&end).is_none() {
             return;
@@ -72,7 +105,7 @@ impl PathTable {
         self.recovering.insert(end, now + timing::RECOVERY);
         for (pair, path) in self.paths.iter_mut().filter(|(pair, _)| pair.contains(&end)) {
             if !pair.iter().any(|end| self.sick.contains_key(end)) {
-                path.history = History::default();
+                path.history = PathHistory::default();
             }
         }
     }
@@ -82,16 +115,17 @@ impl PathTable {
     }
 }
 
-struct Comparison<'a> {
+/// The histories of all paths, indexed for comparing them.
+struct PathComparison<'a> {
     state: &'a NetworkState,
     /// The paths of each end, with their other end.
-    by_end: BTreeMap<End, Vec<(End, &'a History)>>,
+    by_end: BTreeMap<End, Vec<(End, &'a PathHistory)>>,
     /// The paths inside each pool, and over each link.
-    by_area: BTreeMap<Culprit, Vec<(Pair, &'a History)>>,
+    by_area: BTreeMap<Culprit, Vec<(Pair, &'a PathHistory)>>,
 }
 
-impl<'a> Comparison<'a> {
-    fn of(state: &'a NetworkState, paths: impl Iterator<Item = (Pair, &'a History)>) -> Self {
+impl<'a> PathComparison<'a> {
+    fn of(state: &'a NetworkState, paths: impl Iterator<Item = (Pair, &'a PathHistory)>) -> Self {
         let mut all = Self { state, by_end: BTreeMap::new(), by_area: BTreeMap::new() };
         for (pair @ [one, other], history) in paths {
             let Some(pool) = state.pool_of(one.host) else { continue };
@@ -107,15 +141,17 @@ impl<'a> Comparison<'a> {
         self.state.pool_link(one.host, other.host).is_none()
     }
 
-    /// The peers to which an end has a clearly better path than this one.
-    fn better_peers(&self, end: End, bad: &History) -> impl Iterator<Item = End> {
+    /// The peers to which `end` has a path that is clearly better than `bad`.
+    fn better_peers(&self, end: End, bad: &PathHistory) -> impl Iterator<Item = End> {
         self.by_end[&end].iter().filter(|(_, path)| path.is_better_than(bad)).map(|(peer, _)| *peer)
     }
 
-    /// The sum of an end's faults. Those inside its pool count alone, since a link may add its own.
+    /// The merged faults of an end's paths. If it has peers in its own pool, only the paths to them count,
+    /// since a link between pools may add its own loss.
     fn sickness(&self, end: End) -> Option<Sickness> {
-        let is_alone = self.is_alone(end);
-        let paths = self.by_end[&end].iter().filter(|(peer, _)| is_alone || self.share_pool(end, *peer));
+        let is_alone_in_pool = self.is_alone_in_pool(end);
+        let paths =
+            self.by_end[&end].iter().filter(|(peer, _)| is_alone_in_pool || self.share_pool(end, *peer));
         let all = paths.filter_map(|(peer, path)| {
             let fault = path.fault()?.seen_from(end < *peer);
             Some(Sickness { fault, since: path.troubled_since()?, measured_at: path.measured_at()? })
@@ -127,14 +163,16 @@ impl<'a> Comparison<'a> {
         })
     }
 
-    fn is_alone(&self, end: End) -> bool {
+    /// Whether all measured paths of an end lead to other pools.
+    fn is_alone_in_pool(&self, end: End) -> bool {
         !self.by_end[&end].iter().any(|(peer, _)| self.share_pool(end, *peer))
     }
 
-    fn convicts(&self, end: End) -> bool {
-        let is_alone = self.is_alone(end);
+    /// Whether an end has enough accusers to be sick: the first two rows of the module's table.
+    fn is_to_blame(&self, end: End) -> bool {
+        let is_alone_in_pool = self.is_alone_in_pool(end);
         // A path that avoids the link to the host's pool says nothing about the host.
-        let is_comparable = |peer: End, witness: End| match is_alone {
+        let is_comparable = |peer: End, witness: End| match is_alone_in_pool {
             true => !self.share_pool(peer, witness),
             false => self.share_pool(end, peer) || self.share_pool(end, witness),
         };
@@ -142,28 +180,30 @@ impl<'a> Comparison<'a> {
             path.fault().is_some() && self.better_peers(*peer, path).any(|it| is_comparable(*peer, it))
         }));
         let [(first, bad), _, ..] = accusers[..] else { return false };
-        let has_vote = |peer: &End| is_alone || self.share_pool(end, *peer);
-        let against = accusers.iter().filter(|(peer, _)| has_vote(peer)).count();
-        let is_one_link = is_alone && accusers.iter().all(|(peer, _)| self.share_pool(*first, *peer));
-        against > self.better_peers(end, bad).filter(has_vote).count() && !is_one_link
+        let has_vote = |peer: &End| is_alone_in_pool || self.share_pool(end, *peer);
+        let votes_against = accusers.iter().filter(|(peer, _)| has_vote(peer)).count();
+        let is_one_link = is_alone_in_pool && accusers.iter().all(|(peer, _)| self.share_pool(*first, *peer));
+        votes_against > self.better_peers(end, bad).filter(has_vote).count() && !is_one_link
     }
 
-    /// Whether several paths in its pool are troubled.
-    fn suspects(&self, end: End, is_open: impl Fn(&Pair) -> bool) -> bool {
+    /// Whether an end has several troubled paths inside its pool that no sick host explains.
+    fn is_suspect(&self, end: End, is_unexplained: impl Fn(&Pair) -> bool) -> bool {
         let troubled = self.by_end[&end].iter().filter(|(_, path)| path.troubled_since().is_some());
-        troubled.filter(|(peer, _)| self.share_pool(end, *peer) && is_open(&[end, *peer])).count() > 1
+        troubled.filter(|(peer, _)| self.share_pool(end, *peer) && is_unexplained(&[end, *peer])).count() > 1
     }
 
-    fn culprits(&self, is_open: impl Fn(&Pair) -> bool) -> BTreeMap<Pair, Culprit> {
+    /// What is to blame for each fault that no sick host explains: the last four rows of the module's table.
+    fn culprits(&self, is_unexplained: impl Fn(&Pair) -> bool) -> BTreeMap<Pair, Culprit> {
         let mut culprits = BTreeMap::new();
         for (area, paths) in &self.by_area {
-            let bad =
-                Vec::from_iter(paths.iter().filter(|(pair, path)| path.fault().is_some() && is_open(pair)));
+            let bad = Vec::from_iter(
+                paths.iter().filter(|(pair, path)| path.fault().is_some() && is_unexplained(pair)),
+            );
             let Some((_, example)) = bad.first() else { continue };
             // Other transports of the same hosts are no comparison.
             let ends = BTreeSet::from_iter(bad.iter().flat_map(|(pair, _)| pair));
             let mut near = paths.iter().filter(|(pair, _)| pair.iter().any(|end| ends.contains(end)));
-            let is_everywhere = (matches!(area, Culprit::Link(_)) || bad.len() >= PATHS_OF_A_POOL)
+            let is_everywhere = (matches!(area, Culprit::Link(_)) || bad.len() >= MIN_PATHS_TO_BLAME_POOL)
                 && !near.any(|(_, path)| path.is_better_than(example));
             for (pair, path) in bad {
                 let culprit = if is_everywhere {

@@ -12,17 +12,22 @@ use crate::{
     layout::budget::wanted_ms,
 };
 
-/// The best comes first. Any host is better than no center.
+/// How fit a host is for a role, from best to worst. Even the worst is better than no center.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Health {
-    /// Or not measured.
+    /// No fault is known. A host that is not measured also counts as well.
     Well,
+    /// Several paths of the host have lost packets, and the cause is not known yet.
     Suspected,
+    /// The host was sick less than [`timing::RECOVERY`] ago.
     Recovering,
+    /// The host's BFD had to be slowed, but the host need not be the cause.
     Slowed,
-    /// Its BFD had to be slowed, and traffic does not explain that.
+    /// The host's BFD had to be slowed, and traffic does not explain that.
     Stalling,
+    /// The host loses packets of any size.
     Lossy,
+    /// The host has an MTU limit below the size of the network's frames.
     DropsLargePackets,
 }
 
@@ -33,7 +38,7 @@ impl Health {
     }
 }
 
-/// Continues "it is".
+/// The text completes a sentence that begins with "it is".
 impl fmt::Display for Health {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -49,11 +54,12 @@ impl fmt::Display for Health {
 }
 
 impl PathTable {
+    /// How fit a host is for a role in this owner of tunnels.
     pub fn health(&self, state: &NetworkState, owner: &PrivateNetwork, host: &Host) -> Health {
         let Some(end) = self.hosts.get(&host.id).and_then(|_| End::of(state, owner, host.id)) else {
             return Health::Well;
         };
-        match self.sick.get(&end).map(|it| it.fault).filter(|it| it.affects(self.size_of(owner))) {
+        match self.sick.get(&end).map(|it| it.fault).filter(|it| it.affects(self.largest_payload_of(owner))) {
             Some(Fault::Limit { .. }) => Health::DropsLargePackets,
             Some(Fault::Loss(_)) => Health::Lossy,
             None if is_slowed(host) && self.stalling.contains(&host.id) => Health::Stalling,
@@ -64,7 +70,8 @@ impl PathTable {
         }
     }
 
-    /// Whether a host began to lose packets when it got its traffic, which it still has.
+    /// Whether a role's traffic may cause a host's loss: the loss began soon after the host got the role, and
+    /// the host still has traffic.
     pub(crate) fn suffers_from_role(&self, end: End, got_role: Tick) -> bool {
         self.traffic.get(&end.host) > Some(&TrafficLevel::Quiet)
             && self.sick.get(&end).is_some_and(|it| {
@@ -77,19 +84,20 @@ impl PathTable {
         self.sick.iter().any(|(end, it)| end.host == host && matches!(it.fault, Fault::Loss(_)))
     }
 
-    /// The same for a link between pools.
+    /// Whether test packets show that a link between pools loses packets of any size.
     pub(crate) fn is_lossy_link(&self, link: PoolLink) -> bool {
         let mut paths = self.paths.values().filter(|path| path.culprit == Some(Culprit::Link(link)));
         paths.any(|path| matches!(path.history.fault(), Some(Fault::Loss(_))))
     }
 
     pub(crate) fn note_slowed(&mut self, host: HostId, now: Tick) {
-        self.slowed.insert(host, now);
+        self.slowed_at.insert(host, now);
     }
 
-    /// A host stalls by its own fault if no other one of its pool does, and none was saturated.
+    /// Decides which slowed hosts stall by their own fault: no other host of their pool is slowed, and none
+    /// was saturated.
     pub(super) fn judge_slowed(&mut self, state: &NetworkState, now: Tick) {
-        for (host, _) in self.slowed.extract_if(.., |_, at| *at + timing::TRAFFIC_KNOWN <= now) {
+        for (host, _) in self.slowed_at.extract_if(.., |_, at| *at + timing::TRAFFIC_KNOWN <= now) {
             let mut pool = state.pool_of(host).into_iter().flat_map(|pool| state.hosts_of(pool));
             let is_excused =
                 pool.any(|it| it.id != host && is_slowed(it) || self.saturated_at.contains_key(&it.id));
@@ -101,7 +109,8 @@ impl PathTable {
     }
 }
 
-/// A host that only can't keep up with fast detection is not.
+/// Whether the host's BFD had to be slowed below the normal rate. A host that only can't keep up with fast
+/// detection does not count.
 pub(crate) fn is_slowed(host: &Host) -> bool {
     host.min_bfd_ms > wanted_ms(Detection::Normal)
 }

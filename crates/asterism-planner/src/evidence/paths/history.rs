@@ -1,86 +1,122 @@
 //! The recent results of one path, and whether they show a fault.
 //!
-//! Any lost packet makes a path *troubled*, so that it gets more packets. Only loss in several tests is a
-//! fault: a failover or a hiccup of a switch spoils one.
+//! A *test* sends a few bursts of frames over a path in both directions, and counts what arrives. A path has
+//! two degrees of failure:
+//!
+//! | state | begins | ends |
+//! |---|---|---|
+//! | *troubled* | any packet is lost | after [`CLEAN_AFTER_TROUBLE`] packets without a loss |
+//! | *fault* | three tests show loss, or an MTU limit | the loss stops, or frames of full size pass again |
+//!
+//! A troubled path gets more test packets. A fault raises an alarm and may move a center, so it needs
+//! several tests: a failover or a short stall of a switch spoils a single one.
 
 use std::{collections::VecDeque, fmt, iter::Sum, ops::Add};
 
 use super::Volley;
 use crate::base::{tick::Tick, timing};
 
-/// The tests that are remembered.
-const WINDOW: usize = 16;
-/// A fault must show in so many of them.
-const LEAST_TESTS: usize = 3;
-/// Loss needs so many lost packets in one direction, apart from those of the worst test.
-const LEAST_LOST: u32 = 4;
-/// Losses in parts of a thousand: where a fault begins, where it ends, and where loss from load is reported.
-const LOSSY: u32 = 10;
-const HEALED: u32 = 4;
-const CONGESTED: u32 = 20;
-/// So many packets in a row end the trouble, or a fault. At 2 %, they would have lost 8 and 20.
+/// The number of tests that a path remembers. For a watched path, that is 1,024 packets in each direction.
+/// With fewer, slight loss might never add up to [`MIN_LOST_PACKETS`]. With more, old results would hide a
+/// change for longer.
+const REMEMBERED_TESTS: usize = 16;
+/// The number of tests that must show a loss or an MTU limit before it is a fault. A failover or a stall of a
+/// switch spoils one test. Each further test delays the replacement of a sick center by a round.
+const MIN_TESTS_FOR_FAULT: usize = 3;
+/// The packets that one direction must lose for a fault, apart from those of its worst test. A test has so
+/// few packets that a single loss exceeds [`FAULT_PER_MILLE`]. A higher value would find slight loss later.
+const MIN_LOST_PACKETS: u32 = 4;
+/// The loss in one direction at which a fault begins: 1 %. That is half of the 2 % that leave TCP a tenth of
+/// its rate (ADR 59). A lower value would move centers for loss that does less harm.
+const FAULT_PER_MILLE: u32 = 10;
+/// The loss below which a fault ends: 0.4 %. The gap to [`FAULT_PER_MILLE`] keeps a path near that threshold
+/// from flapping.
+const HEALED_PER_MILLE: u32 = 4;
+/// The loss at a saturated host from which operators get a warning: 2 %. A full queue loses packets by
+/// design, so a lower value would warn of more ordinary load.
+const CONGESTED_PER_MILLE: u32 = 20;
+/// The packets in a row, of both directions together, that must arrive before a path is no longer troubled. A
+/// path that loses 2 % would have lost 8 of them. A higher value would prolong the extra tests.
 const CLEAN_AFTER_TROUBLE: u32 = 384;
+/// The packets in a row, of both directions together, that must arrive before a fault ends. A path that loses
+/// 2 % would have lost 20 of them. A higher value would prolong the alarm after a repair.
 const CLEAN_AFTER_FAULT: u32 = 1024;
-/// A clearly better path would have lost this many packets if it were as bad, and has lost a sixth at most.
-const EXPECTED_LOSS: u32 = 10;
+/// A path can be clearly better than a lossy one only if it has carried so many packets that, at the same
+/// rate, it would have lost this many. With fewer, a bad path could look good by chance. With more, blame
+/// would take longer.
+const MIN_EXPECTED_LOSSES: u32 = 10;
+/// A clearly better path has lost at most the expected number of packets divided by this. A lower value would
+/// blame a host where all paths lose some. A higher one would reject a witness for a stray loss.
 const BETTER_FACTOR: u32 = 6;
-/// The frames of one burst.
-const BURST: u32 = 16;
+/// The frames that a host sends at once. More would find loss sooner, and cost more bandwidth.
+const FRAMES_PER_BURST: u32 = 16;
 /// The payload of the shortest Ethernet frame.
-const SMALLEST: u16 = 46;
-/// The most that fits into an OpenFlow message beside its actions.
-const LARGEST: u16 = 64_000;
-/// One test divides the range of a limit into so many parts. Loss may keep the search from ending.
+const MIN_PAYLOAD: u16 = 46;
+/// The largest payload that fits into an OpenFlow message beside its actions.
+const MAX_PAYLOAD: u16 = 64_000;
+/// The number of parts into which one test divides the range that contains an MTU limit. Their 13 bounds, two
+/// frames of full size and a small one fill a burst.
 const SEARCH_STEPS: u32 = 12;
-const MOST_SEARCHES: usize = 6;
+/// The number of tests after which an MTU limit counts as exact, since loss may keep the search from ending.
+/// Without loss, the first test and five searches narrow any range down to one byte.
+const MAX_SEARCH_TESTS: usize = 6;
 
 /// The test packets of one direction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Count {
+pub struct PacketCount {
     pub sent: u32,
     pub lost: u32,
 }
 
+/// A lasting defect of a path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
-    /// From the first end of the path, and towards it.
-    Loss([Count; 2]),
-    /// No frame with a larger payload passes.
+    /// The path loses packets of any size. The counts are those from its first end, and towards it.
+    Loss([PacketCount; 2]),
+    /// An MTU limit: no frame with a payload above `largest` passes. Until the search has ended (`is_exact`),
+    /// the real limit may be lower.
     Limit { largest: u16, is_exact: bool },
 }
 
+/// The recent tests of one path, and the trouble or fault that they show.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct History {
+pub struct PathHistory {
     /// Oldest first.
-    samples: VecDeque<Sample>,
+    samples: VecDeque<TestResult>,
+    /// When the first test of the present trouble began. `None` while the path is clean.
     troubled_since: Option<Tick>,
-    /// The packets since the last test with a loss.
-    clean: u32,
-    /// The evidence for [`Fault::Loss`].
-    lossy: Option<[Count; 2]>,
-    limit: Option<Limit>,
+    /// The packets of both directions since the last test with a loss.
+    clean_packets: u32,
+    /// The counts that proved [`Fault::Loss`], while that fault lasts.
+    lossy: Option<[PacketCount; 2]>,
+    /// Set while small frames pass and large ones do not.
+    limit: Option<MtuSearch>,
 }
 
+/// What one test of a path has shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Sample {
+struct TestResult {
     at: Tick,
-    /// Without the packets above a limit.
-    counts: [Count; 2],
+    /// The packets of each direction, without those above an MTU limit.
+    counts: [PacketCount; 2],
     /// The largest payload that has arrived in both directions.
     largest: u16,
+    /// Whether an end was saturated, so that a full queue may explain the loss.
     is_under_load: bool,
 }
 
-/// The search for the largest payload.
+/// The search for the largest payload that passes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Limit {
+struct MtuSearch {
+    /// The largest payload that has arrived in the last test.
     passes: u16,
+    /// The smallest payload above `passes` that the last test has tried.
     fails: u16,
     /// The tests in a row without a frame of full size.
     tests: usize,
 }
 
-impl History {
+impl PathHistory {
     pub fn measured_at(&self) -> Option<Tick> {
         self.samples.back().map(|sample| sample.at)
     }
@@ -101,11 +137,11 @@ impl History {
 
     /// Whether a limit has just appeared, so that its blame is still open.
     pub fn has_new_limit(&self) -> bool {
-        self.limit.is_some_and(|limit| limit.tests < MOST_SEARCHES)
+        self.limit.is_some_and(|limit| limit.tests < MAX_SEARCH_TESTS)
     }
 
-    /// The packets of the present trouble, or else those since the last.
-    pub fn counts(&self) -> [Count; 2] {
+    /// The packets of each direction during the present trouble. Without trouble, those since the last loss.
+    pub fn counts(&self) -> [PacketCount; 2] {
         self.lossy.unwrap_or_else(|| match self.troubled_since {
             Some(since) => total(self.since(since)),
             None => total(self.samples.iter().rev().take_while(|sample| !sample.has_loss())),
@@ -113,20 +149,21 @@ impl History {
     }
 
     pub fn fault(&self) -> Option<Fault> {
-        let limit = self.limit.filter(|limit| limit.tests >= LEAST_TESTS).map(|limit| {
-            let is_exact = limit.fails == limit.passes + 1 || limit.tests >= MOST_SEARCHES;
+        let limit = self.limit.filter(|limit| limit.tests >= MIN_TESTS_FOR_FAULT).map(|limit| {
+            let is_exact = limit.fails == limit.passes + 1 || limit.tests >= MAX_SEARCH_TESTS;
             Fault::Limit { largest: if is_exact { limit.passes } else { limit.fails - 1 }, is_exact }
         });
         self.lossy.map(Fault::Loss).or(limit)
     }
 
     /// The lasting loss of a path with a saturated end.
-    pub fn congestion(&self) -> Option<[Count; 2]> {
+    pub fn congestion(&self) -> Option<[PacketCount; 2]> {
         let samples = self.since(self.troubled_since?);
-        lasting_loss(samples.clone(), CONGESTED).filter(|_| samples.clone().any(|it| it.is_under_load))
+        lasting_loss(samples.clone(), CONGESTED_PER_MILLE)
+            .filter(|_| samples.clone().any(|it| it.is_under_load))
     }
 
-    /// Whether this path has clearly been free of the other's fault, while that had it.
+    /// Whether this path has clearly been free of the other path's fault since the other's trouble began.
     pub(super) fn is_better_than(&self, other: &Self) -> bool {
         let Some(since) = other.troubled_since else { return false };
         let Some(counts) = other.lossy else {
@@ -139,28 +176,32 @@ impl History {
         let [bad, own] = [counts, total(self.since(since))].map(|[there, back]| there + back);
         // The other path was singled out for its loss, so two standard deviations of it may be chance.
         let expected = own.sent * bad.lost.saturating_sub((4 * bad.lost).isqrt()) / bad.sent;
-        self.lossy.is_none() && expected >= EXPECTED_LOSS && own.lost * BETTER_FACTOR <= expected
+        self.lossy.is_none() && expected >= MIN_EXPECTED_LOSSES && own.lost * BETTER_FACTOR <= expected
     }
 
     /// One burst of the next test. Full frames come first, so that a full queue does not look like a limit.
     pub(super) fn volleys(&self, size: u16, full: u32) -> Vec<Volley> {
-        let size = size.min(LARGEST);
-        let Some(Limit { passes, fails, .. }) = self.limit.filter(|limit| limit.passes < size) else {
-            return vec![Volley { size, copies: full }, Volley { size: SMALLEST, copies: BURST - full }];
+        let size = size.min(MAX_PAYLOAD);
+        let Some(MtuSearch { passes, fails, .. }) = self.limit.filter(|limit| limit.passes < size) else {
+            return vec![
+                Volley { size, copies: full },
+                Volley { size: MIN_PAYLOAD, copies: FRAMES_PER_BURST - full },
+            ];
         };
         let step = |number| u16::try_from(u32::from(fails - passes) * number / SEARCH_STEPS).unwrap_or(0);
         let between = (0..=SEARCH_STEPS).map(|number| (passes + step(number)).min(size));
-        let others = [SMALLEST].into_iter().chain(between).map(|size| Volley { size, copies: 1 });
+        let others = [MIN_PAYLOAD].into_iter().chain(between).map(|size| Volley { size, copies: 1 });
         [Volley { size, copies: 2 }].into_iter().chain(others).collect()
     }
 
-    /// Adds a test: the payloads with their packets, for each direction. Some have arrived in both.
-    pub(super) fn add(&mut self, directions: &[Vec<(u16, Count)>; 2], at: Tick) {
-        let largest_of = |all: &Vec<(u16, Count)>| {
+    /// Records a test: for each direction, the payload sizes with their packets. The caller ensures that some
+    /// packets have arrived in both directions.
+    pub(super) fn add(&mut self, directions: &[Vec<(u16, PacketCount)>; 2], at: Tick) {
+        let largest_of = |all: &Vec<(u16, PacketCount)>| {
             all.iter().filter(|(_, it)| it.lost < it.sent).map(|(size, _)| *size).max()
         };
         let largest = directions.iter().filter_map(largest_of).min().unwrap_or(0);
-        let up_to = |limit: u16| -> [Count; 2] {
+        let up_to = |limit: u16| -> [PacketCount; 2] {
             directions
                 .each_ref()
                 .map(|all| all.iter().filter(|(size, _)| *size <= limit).map(|(_, it)| *it).sum())
@@ -171,26 +212,33 @@ impl History {
             // With that much loss, the large frames may have been unlucky.
             Some(_) if counts.iter().any(|it| it.lost * 2 > it.sent) => counts = up_to(u16::MAX),
             Some(fails) => {
-                self.limit =
-                    Some(Limit { passes: largest, fails, tests: self.limit.map_or(0, |it| it.tests) + 1 });
+                self.limit = Some(MtuSearch {
+                    passes: largest,
+                    fails,
+                    tests: self.limit.map_or(0, |it| it.tests) + 1,
+                });
             }
         }
-        let sample = Sample { at, counts, largest, is_under_load: false };
-        self.clean =
-            if sample.has_loss() { 0 } else { self.clean.saturating_add((counts[0] + counts[1]).sent) };
+        let sample = TestResult { at, counts, largest, is_under_load: false };
+        self.clean_packets = if sample.has_loss() {
+            0
+        } else {
+            self.clean_packets.saturating_add((counts[0] + counts[1]).sent)
+        };
         if sample.has_loss() || self.limit.is_some() {
             self.troubled_since.get_or_insert(at);
         }
-        if self.samples.len() == WINDOW {
+        if self.samples.len() == REMEMBERED_TESTS {
             self.samples.pop_front();
         }
         self.samples.push_back(sample);
     }
 
-    /// A switch has counted late, so the packets that seemed lost may have arrived.
-    pub(super) fn distrust(&mut self) {
+    /// Forgets the tests with loss, and an MTU limit that is no fault yet. This is for a switch that has
+    /// counted late: the packets that seemed lost may have arrived.
+    pub(super) fn discard_recent_losses(&mut self) {
         self.samples.retain(|sample| !sample.has_loss());
-        self.limit.take_if(|limit| limit.tests < LEAST_TESTS);
+        self.limit.take_if(|limit| limit.tests < MIN_TESTS_FOR_FAULT);
     }
 
     /// Judges the loss after a test. `is_saturated` is `None` while the traffic of an end is unknown.
@@ -200,46 +248,54 @@ impl History {
             // Traffic is known only afterwards.
             self.samples.iter_mut().for_each(|sample| sample.is_under_load = true);
         }
-        let is_slight = |it: &Count| it.sent * 2 >= CLEAN_AFTER_FAULT && it.lost * 1000 < it.sent * HEALED;
-        if self.clean >= CLEAN_AFTER_FAULT || total(self.since(since)).iter().all(is_slight) {
+        let is_slight = |it: &PacketCount| {
+            it.sent * 2 >= CLEAN_AFTER_FAULT && it.lost * 1000 < it.sent * HEALED_PER_MILLE
+        };
+        if self.clean_packets >= CLEAN_AFTER_FAULT || total(self.since(since)).iter().all(is_slight) {
             self.lossy = None;
-        } else if self.clean == 0 && (is_saturated.is_some() || since + timing::TRAFFIC_KNOWN <= now) {
-            self.lossy = lasting_loss(self.since(since).filter(|it| !it.is_under_load), LOSSY).or(self.lossy);
+        } else if self.clean_packets == 0 && (is_saturated.is_some() || since + timing::TRAFFIC_KNOWN <= now)
+        {
+            self.lossy = lasting_loss(self.since(since).filter(|it| !it.is_under_load), FAULT_PER_MILLE)
+                .or(self.lossy);
         }
-        if self.lossy.is_none() && self.limit.is_none() && self.clean >= CLEAN_AFTER_TROUBLE {
+        if self.lossy.is_none() && self.limit.is_none() && self.clean_packets >= CLEAN_AFTER_TROUBLE {
             self.troubled_since = None;
         }
     }
 
-    fn since(&self, since: Tick) -> impl Iterator<Item = &Sample> + Clone {
+    fn since(&self, since: Tick) -> impl Iterator<Item = &TestResult> + Clone {
         self.samples.iter().filter(move |sample| sample.at >= since)
     }
 }
 
-fn total<'a>(samples: impl Iterator<Item = &'a Sample> + Clone) -> [Count; 2] {
+fn total<'a>(samples: impl Iterator<Item = &'a TestResult> + Clone) -> [PacketCount; 2] {
     [0, 1].map(|direction| samples.clone().map(|sample| sample.counts[direction]).sum())
 }
 
-/// The total of the samples, if one direction keeps losing this much.
-fn lasting_loss<'a>(samples: impl Iterator<Item = &'a Sample> + Clone, per_mille: u32) -> Option<[Count; 2]> {
+/// The total of the samples, if several of them have loss, and one direction loses at least `per_mille` even
+/// without its worst sample.
+fn lasting_loss<'a>(
+    samples: impl Iterator<Item = &'a TestResult> + Clone,
+    per_mille: u32,
+) -> Option<[PacketCount; 2]> {
     let counts = total(samples.clone());
     let is_lossy = |direction: usize| {
         let worst = samples.clone().map(|sample| sample.counts[direction].lost).max().unwrap_or(0);
         let lost = counts[direction].lost - worst;
-        lost >= LEAST_LOST && lost * 1000 >= counts[direction].sent * per_mille
+        lost >= MIN_LOST_PACKETS && lost * 1000 >= counts[direction].sent * per_mille
     };
-    let is_repeated = samples.clone().filter(|sample| sample.has_loss()).count() >= LEAST_TESTS;
+    let is_repeated = samples.clone().filter(|sample| sample.has_loss()).count() >= MIN_TESTS_FOR_FAULT;
     (is_repeated && (is_lossy(0) || is_lossy(1))).then_some(counts)
 }
 
-impl Sample {
+impl TestResult {
     fn has_loss(&self) -> bool {
         self.counts.iter().any(|count| count.lost > 0)
     }
 }
 
 impl Fault {
-    /// Whether frames with up to this payload suffer from it.
+    /// Whether the fault harms a network whose frames have up to this payload.
     pub fn affects(self, size: u16) -> bool {
         match self {
             Self::Loss(_) => true,
@@ -265,20 +321,20 @@ impl Fault {
     }
 }
 
-impl Count {
+impl PacketCount {
     /// The lost share, from 0 to 1.
     pub fn ratio(self) -> f64 {
         f64::from(self.lost) / f64::from(self.sent.max(1))
     }
 }
 
-impl fmt::Display for Count {
+impl fmt::Display for PacketCount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:.1} %", self.ratio() * 100.0)
     }
 }
 
-impl Add for Count {
+impl Add for PacketCount {
     type Output = Self;
 
     fn add(self, other: Self) -> Self {
@@ -286,7 +342,7 @@ impl Add for Count {
     }
 }
 
-impl Sum for Count {
+impl Sum for PacketCount {
     fn sum<I: Iterator<Item = Self>>(all: I) -> Self {
         all.fold(Self::default(), Add::add)
     }

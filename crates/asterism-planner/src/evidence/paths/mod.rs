@@ -1,5 +1,11 @@
 //! What test packets show about the paths between hosts (ADR 59).
 //!
+//! A *path* is the way through the physical network between two hosts, on one transport and with one
+//! encapsulation. All tunnels that take it share its measurement. BFD shows only whether small packets pass;
+//! test packets also show partial loss and a wrong MTU. ([`crate::Path`] is something else: a BFD state.)
+//!
+//! An *owner* of tunnels is a network with its own tunnels, or a trunk whose tunnels several networks share.
+//!
 //! | file | job |
 //! |---|---|
 //! | `survey` | which paths the networks need |
@@ -30,16 +36,21 @@ pub(crate) use self::health::is_slowed;
 pub use self::{
     blame::{Culprit, Sickness},
     health::Health,
-    history::{Count, Fault, History},
+    history::{Fault, PacketCount, PathHistory},
     round::{Counted, Direction, PathNews, Round, Test, Volley},
     survey::{tag_size, tunnel_pairs},
 };
 use crate::base::{tick::Tick, timing};
 
-/// After so many tests without any packet, nobody waits for a path. BFD tells whether it is down.
-const SILENT_TESTS: u8 = 3;
+pub use self::{PacketCount as Count, PathHistory as History};
 
-/// One end of a path. A host may be sick on one transport, and well on another.
+/// After this many tests in a row in which a direction had no packet at all, nobody waits for the path's
+/// result. BFD tells whether it is down. A lower value would give up on a path after a short outage, and a
+/// higher one would hold up changes for longer.
+const MAX_SILENT_TESTS: u8 = 3;
+
+/// One end of a measured path: a host with its address on a transport, and an encapsulation. A host may be
+/// sick on one transport, and well on another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct End {
     pub host: HostId,
@@ -50,30 +61,36 @@ pub struct End {
 /// The two ends of a path, the lower one first. All networks between them share its measurement.
 pub type Pair = [End; 2];
 
+/// All measured paths, and what the leader concludes from them about hosts.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PathTable {
     /// The revision of the state that `paths` follow from.
     pub revision: u64,
-    /// If the last leader has left an alarm about paths: when this one will have its own results.
+    /// Set if the previous leader has left an alarm about paths: the time by which this leader will have its
+    /// own results.
     pub inherits_faults_until: Option<Tick>,
     /// The hosts that should have a bridge for test packets. Empty if nothing is measured.
     pub hosts: BTreeMap<HostId, Readiness>,
     pub paths: BTreeMap<Pair, MeasuredPath>,
+    /// The hosts that are to blame for the faults of their paths.
     pub sick: BTreeMap<End, Sickness>,
     /// For each owner of tunnels: the largest payload of its frames.
     sizes: BTreeMap<NetworkId, u16>,
-    /// The hosts that are about to become centers.
+    /// The hosts that are about to become centers, with their networks.
     successors: BTreeSet<(NetworkId, HostId)>,
-    /// Several of their paths are troubled, and the cause is not known.
+    /// The hosts with several troubled paths whose cause is not known yet.
     suspects: BTreeSet<End>,
-    /// Until when hosts that were sick get no role.
+    /// The hosts that were sick, and until when elections pass them over.
     recovering: BTreeMap<End, Tick>,
-    /// When this leader slowed the BFD of a host, until it knows whether traffic was the cause.
-    slowed: BTreeMap<HostId, Tick>,
-    /// Those for which it was not.
+    /// When this leader slowed the BFD of a host. The entry ends when the leader knows whether traffic was
+    /// the cause.
+    slowed_at: BTreeMap<HostId, Tick>,
+    /// The hosts whose BFD was slowed although no host of their pool was saturated, and no other one was
+    /// slowed.
     stalling: BTreeSet<HostId>,
-    /// Of the hosts with a troubled path or slowed BFD.
+    /// The traffic level of each host that has a troubled path or slowed BFD.
     traffic: BTreeMap<HostId, TrafficLevel>,
+    /// When each host was last seen saturated, within [`timing::PATH_RESULT`].
     saturated_at: BTreeMap<HostId, Tick>,
 }
 
@@ -81,34 +98,37 @@ pub struct PathTable {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Readiness {
     Ready,
-    /// Its bridge is about to call the leader.
+    /// The host's bridge for test packets is about to connect to the leader.
     Expected {
         since: Tick,
     },
+    /// The bridge has not connected in time, or its connection has ended.
     Absent {
         since: Tick,
     },
-    /// Why it can't have the bridge.
+    /// The host can't have the bridge, for this reason.
     Unable(&'static str),
 }
 
+/// One path: what its tests must cover, and what they have shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MeasuredPath {
-    /// Otherwise it is measured only for a comparison.
+    /// Whether a tunnel takes this path. A path without one is measured only to compare it with others.
     pub has_tunnel: bool,
-    pub history: History,
-    /// Set while it has a fault that no sick host explains.
+    pub history: PathHistory,
+    /// What is to blame, while the path has a fault that no sick host explains.
     pub culprit: Option<Culprit>,
-    /// The owner of tunnels with the largest frames here, and their payload.
+    /// The owner of tunnels with the largest frames on this path.
     network: NetworkId,
+    /// The payload of that owner's largest frames, which is the full size in tests.
     size: u16,
     is_encrypted: bool,
     /// Since when a change or a move needs a new result.
     asked_at: Option<Tick>,
     tested_at: Option<Tick>,
-    /// The last tests in a row in which a direction had no packet at all.
+    /// The number of tests in a row in which a direction had no packet at all.
     silent_tests: u8,
-    /// Whether the last test has no result, so that the next may count its packets.
+    /// Whether the last test has no result, so that the next one may count its packets too.
     is_uncounted: bool,
 }
 
@@ -129,15 +149,16 @@ fn ordered(one: End, other: End) -> Pair {
 }
 
 impl MeasuredPath {
+    /// Whether the last few tests had no packet at all in one direction.
     pub fn is_silent(&self) -> bool {
-        self.silent_tests >= SILENT_TESTS
+        self.silent_tests >= MAX_SILENT_TESTS
     }
 }
 
 impl PathTable {
     /// The table of a leader that begins to measure.
     pub(crate) fn new(state: &NetworkState, now: Tick) -> Self {
-        // A link whose BFD is relaxed has a warning without any measurement.
+        // The warning about a lossy link may come from BFD alone, so only its critical alarm counts.
         let is_measured = |alarm: &Alarm| {
             let kind = alarm.field("alarm").parse().unwrap_or(Kind::Unspecified);
             kind.is_measured() && (alarm.is_critical || kind != Kind::LossyLink)
@@ -146,6 +167,7 @@ impl PathTable {
         Self { inherits_faults_until: has_faults.then(|| now + timing::REMEASURING), ..Self::default() }
     }
 
+    /// The path of a network's tunnel between two hosts, if it is measured.
     pub fn between(
         &self,
         state: &NetworkState,
@@ -155,12 +177,12 @@ impl PathTable {
         self.paths.get(&pair_of(state, network, hosts)?)
     }
 
-    /// Whether the host measures, or is about to.
+    /// Whether the host can send and count test packets, or is about to.
     pub fn expects(&self, host: HostId) -> bool {
         matches!(self.hosts.get(&host), Some(Readiness::Ready | Readiness::Expected { .. }))
     }
 
-    /// Whether a result is needed, and will come soon.
+    /// Whether a change or a move needs a result of the path, and both of its hosts can deliver one.
     pub fn awaits(&self, pair: &Pair) -> bool {
         self.paths.get(pair).is_some_and(|path| path.asked_at.is_some())
             && pair.iter().all(|end| self.expects(end.host))
@@ -180,6 +202,7 @@ impl PathTable {
         self.paths.get(pair).is_some_and(|path| path.silent_tests > 0 || path.history.measured_at().is_none())
     }
 
+    /// Asks for a new result of the path, even if it has been silent.
     pub(crate) fn ask_again(&mut self, pair: &Pair, now: Tick) {
         if let Some(path) = self.paths.get_mut(pair) {
             path.asked_at.get_or_insert(now);
@@ -205,15 +228,15 @@ impl PathTable {
             let is_ready = pair.iter().all(|end| self.hosts.get(&end.host) == Some(&Readiness::Ready));
             let is_old = path.history.measured_at().is_some_and(|at| at + timing::PATH_RESULT <= heard);
             if is_old && (!is_ready || path.is_uncounted || path.is_silent()) {
-                path.history = History::default();
+                path.history = PathHistory::default();
             }
         }
         self.recovering.retain(|_, until| now < *until);
         self.saturated_at.retain(|_, at| now < *at + timing::PATH_RESULT);
     }
 
-    /// Draws all conclusions. Returns whether elections may now have another result. The leader has read all
-    /// answers up to `heard`.
+    /// Ends waits, assigns blame, and judges slowed hosts. Returns whether elections may have another result
+    /// than before. The leader has read all answers up to `heard`.
     pub(crate) fn review(&mut self, state: &NetworkState, now: Tick, heard: Tick) -> bool {
         let doubts = |it: &Self| (it.suspects.clone(), it.recovering.clone(), it.stalling.clone());
         let before = doubts(self);

@@ -1,11 +1,17 @@
 //! Plans one round of tests within the budget, and takes its result.
 //!
-//! A round has [`SLOTS`] slots. In each, a host sends at most one burst of 16 frames, and receives at most
-//! one. So the leaves of a star never fill a queue of its center. Paths that find no slot come first in the
-//! next round, which samples large stars and meshes.
+//! A *burst* is 16 frames in one direction of a path. A *test* is one or more bursts in each direction. A
+//! *round* has at most one test for each path.
 //!
-//! A link between pools may be slow, and tests that fill it would cause the loss that they report. So it also
-//! takes one burst in a slot, and that has only one frame of full size.
+//! A round has [`SLOTS_PER_ROUND`] time slots. In each slot, a host sends at most one burst, and receives at
+//! most one. So the leaves of a star never fill a queue of its center. Paths that find no slot come first in
+//! the next round, so the paths of large stars and meshes take turns.
+//!
+//! A path that has lost packets is *watched*: it gets more bursts, and so do the paths between its ends and
+//! two further hosts, the *witnesses*. `blame.rs` compares their results.
+//!
+//! A link between pools may be slow, and tests that fill it would cause the loss that they report. So a link
+//! also carries only one burst in a slot, and that burst has only one frame of full size.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,48 +21,58 @@ use std::{
 use asterism_model::{HostId, NetworkState, PoolLink, PrivateNetwork, TunnelKind, path_bridge::TrafficLevel};
 use serde::{Deserialize, Serialize};
 
-use super::{Count, End, Pair, PathTable, ordered, pair_of};
+use super::{End, PacketCount, Pair, PathTable, ordered, pair_of};
 use crate::{
     base::{tick::Tick, timing},
     layout::participants::Participants,
 };
 
-const SLOTS: u32 = 24;
-/// A closely watched path between pools leaves these slots free.
+/// The time slots of a round, and so the most paths that a host tests in it. More slots would make rounds
+/// longer. Fewer would make the paths of a center take turns sooner. [`TakenSlots`] has room for 32.
+const SLOTS_PER_ROUND: u32 = 24;
+/// The slots that a watched path between pools leaves free, as a bit mask. Its bursts are then spread out on
+/// a link that may be slow.
 const ODD_SLOTS: u32 = 0xaaaa_aaaa;
 /// The frames of full size in a burst inside a pool: as many as TCP sends at its start. A bad cable loses
-/// them more often than small ones.
-const FULL_FRAMES: u32 = 10;
-/// The bursts in each direction of a path that is watched closely. Other paths get one.
-const CLOSE_BURSTS: usize = 4;
-/// The closely watched paths of one host. They leave a third of its slots to the others.
-const MOST_CLOSE: usize = 4;
-/// Beyond this number of paths, the leader saves its CPU time: those without trouble take turns.
-const MANY_PATHS: usize = 256;
-/// A host then tests one in so many of its paths in a round, and at least so many. So each round has
+/// large frames more often than small ones.
+const FULL_SIZE_FRAMES_PER_BURST: u32 = 10;
+/// The bursts in each direction of a watched path. Other paths get one. More bursts would prove a fault
+/// sooner, and leave slots for fewer paths.
+const BURSTS_PER_WATCHED_PATH: usize = 4;
+/// The most paths of one host that are watched at once. They leave a third of its slots to the other paths.
+const MAX_WATCHED_PATHS_PER_HOST: usize = 4;
+/// In a cluster with more paths than this, a round tests only a sample of those without trouble. This saves
+/// the leader's CPU time, and notices a fault of a single path later.
+const SAMPLE_ABOVE_PATHS: usize = 256;
+/// In a sample, a host tests one in this many of its paths. The quota is per host, so each round still has
 /// packets from each center.
-const SAMPLING: usize = 4;
+const SAMPLE_ONE_IN: usize = 4;
+/// The smallest quota of a host in a sample. Without it, the quota of a leaf would round down to nothing.
+const MIN_PATHS_PER_HOST: usize = 4;
 
+/// The tests that the leader runs together.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Round {
-    /// When it was planned. Its result repeats this.
+    /// When the round was planned. [`Counted::began`] repeats this, to match the result with its round.
     pub began: Tick,
     pub tests: Vec<Test>,
-    /// Whether a change or a move waits for its result.
+    /// Whether a change or a move waits for the result.
     pub is_awaited: bool,
-    /// The hosts whose traffic the result should tell.
+    /// The hosts whose traffic level the result should report.
     pub traffic_of: BTreeSet<HostId>,
 }
 
+/// The test of one path, in both directions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Test {
-    /// From the first end of the path, and towards it.
+    /// The direction from the first end of the path, and that towards it.
     pub directions: [Direction; 2],
     /// The frames of one burst.
     pub volleys: Vec<Volley>,
     pub is_encrypted: bool,
 }
 
+/// One direction of a [`Test`]: who sends to whom, and when.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Direction {
     pub from: End,
@@ -68,7 +84,7 @@ pub struct Direction {
     pub slots: Vec<u32>,
 }
 
-/// Equal frames, which the receiver counts together.
+/// The frames of one size in a burst. The receiver counts them together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Volley {
     /// The bytes after the Ethernet header.
@@ -76,11 +92,13 @@ pub struct Volley {
     pub copies: u32,
 }
 
+/// What the task that sends test packets reports to the reconciler.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PathNews {
-    /// A host's bridge has called the leader.
+    /// A host's bridge for test packets has opened its OpenFlow connection to the leader.
     Called(HostId),
+    /// The OpenFlow connection of a host's bridge has ended.
     HungUp(HostId),
     Counted(Counted),
 }
@@ -89,10 +107,10 @@ pub enum PathNews {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Counted {
     pub began: Tick,
-    /// By test, direction and volley: the frames that have arrived since the last result. `None` unless both
+    /// The frames that have arrived since the last result, by test, direction and volley. `None` unless both
     /// switches have confirmed each step.
     pub arrived: Vec<Option<[Vec<u32>; 2]>>,
-    /// As far as it is known yet.
+    /// The traffic levels of the hosts in [`Round::traffic_of`], as far as they are known yet.
     pub traffic: Vec<(HostId, TrafficLevel)>,
 }
 
@@ -104,9 +122,10 @@ impl Direction {
 }
 
 /// How many more paths without trouble each host may test in this round.
-struct Shares(BTreeMap<HostId, usize>);
+struct SamplingQuotas(BTreeMap<HostId, usize>);
 
-impl Shares {
+impl SamplingQuotas {
+    /// Charges a path to the quotas of both of its hosts. Returns `false` if either has none left.
     fn take(&mut self, pair: &Pair) -> bool {
         let has_room = pair.iter().all(|end| self.0[&end.host] > 0);
         for end in pair.iter().filter(|_| has_room) {
@@ -116,93 +135,147 @@ impl Shares {
     }
 }
 
+/// The order in which the paths of a round get their slots; the lowest comes first. Watched paths decide who
+/// is to blame and awaited ones hold up a change, so they precede the rest, which take turns.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct SlotOrder {
+    is_unwatched: bool,
+    is_unawaited: bool,
+    /// A path that was never tested comes first.
+    tested_at: Option<Tick>,
+}
+
+/// The order in which troubled paths are chosen to be watched; the lowest comes first. A host can watch only
+/// a few paths, so new trouble without a known cause precedes trouble that is old or explained.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Urgency {
+    /// A sick end explains the trouble, or it has lasted for [`timing::PATH_RESULT`].
+    is_explained_or_old: bool,
+    has_sick_end: bool,
+    /// Only a path with a fault can show that its sick end has healed.
+    has_sick_end_but_no_fault: bool,
+    /// Paths inside a pool come first, since they decide whether a host is sick.
+    is_between_pools: bool,
+    /// The oldest trouble comes first. This keeps the order stable, so the same paths collect enough packets.
+    troubled_since: Tick,
+}
+
+/// The order of the candidates for the witness of one end; the lowest is chosen. The end's own pool is best,
+/// since its hosts decide whether the end is sick. A third pool is next, since a host that is alone in its
+/// pool needs accusers from two other pools.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct WitnessOrder {
+    is_outside_own_pool: bool,
+    is_in_pool_of_an_end: bool,
+}
+
 impl PathTable {
-    /// Whether the next regular round should come early.
+    /// Whether any path is troubled. The next regular round then comes early.
     pub(crate) fn is_troubled(&self) -> bool {
         self.paths.values().any(|path| path.history.troubled_since().is_some())
     }
 
-    /// A round that is not regular has only the paths that somebody waits for.
+    /// Chooses the tests of the next round. A round that is not regular has only the paths that a change or a
+    /// move waits for.
     pub(crate) fn plan_round(&mut self, state: &NetworkState, is_regular: bool, now: Tick) -> Round {
-        let close = if is_regular { self.choose_close(state, now) } else { BTreeSet::new() };
+        let watched = if is_regular { self.choose_watched_paths(state, now) } else { BTreeSet::new() };
         let mut due = Vec::from_iter(self.paths.iter().filter(|(pair, path)| {
+            // A round that comes early skips the paths that the round before it has tested.
             let is_old = path.tested_at.is_none_or(|at| now.since(at) > timing::CLOSE_ROUND * 3 / 2);
-            (close.contains(*pair) || path.asked_at.is_some() || is_regular && is_old)
+            (watched.contains(*pair) || path.asked_at.is_some() || is_regular && is_old)
                 && pair.iter().all(|end| self.is_ready(end.host))
         }));
-        due.sort_by_key(|(pair, path)| (!close.contains(*pair), path.asked_at.is_none(), path.tested_at));
-        if self.paths.len() > MANY_PATHS {
-            let mut shares = self.shares();
-            due.retain(|(pair, path)| close.contains(*pair) || path.asked_at.is_some() || shares.take(pair));
+        due.sort_by_key(|(pair, path)| SlotOrder {
+            is_unwatched: !watched.contains(*pair),
+            is_unawaited: path.asked_at.is_none(),
+            tested_at: path.tested_at,
+        });
+        if self.paths.len() > SAMPLE_ABOVE_PATHS {
+            let mut quotas = self.sampling_quotas();
+            due.retain(|(pair, path)| {
+                watched.contains(*pair) || path.asked_at.is_some() || quotas.take(pair)
+            });
         }
         let is_awaited = due.iter().any(|(_, path)| path.asked_at.is_some());
-        let mut slots = Slots::default();
+        let mut slots = TakenSlots::default();
         let tests = due.into_iter().filter_map(|(pair @ &[one, other], path)| {
             let owner = state.network_or_trunk(path.network)?;
             let link = state.pool_link(one.host, other.host);
             // The search for a limit needs many large frames.
             let is_heavy = link.is_some() && path.history.drops(path.size);
-            let bursts = if close.contains(pair) && !is_heavy { CLOSE_BURSTS } else { 1 };
+            let bursts = if watched.contains(pair) && !is_heavy { BURSTS_PER_WATCHED_PATH } else { 1 };
             let taken = slots.take([one.host, other.host], link, bursts)?;
             let directions =
                 [direction(state, owner, one, other, &taken)?, direction(state, owner, other, one, &taken)?];
             Some(Test {
                 directions,
-                volleys: path.history.volleys(path.size, if link.is_some() { 1 } else { FULL_FRAMES }),
+                volleys: path
+                    .history
+                    .volleys(path.size, if link.is_some() { 1 } else { FULL_SIZE_FRAMES_PER_BURST }),
                 is_encrypted: path.is_encrypted,
             })
         });
         let troubled = self.paths.iter().filter(|(_, path)| path.history.troubled_since().is_some());
         let traffic_of =
-            troubled.flat_map(|(pair, _)| pair.map(|end| end.host)).chain(self.slowed.keys().copied());
+            troubled.flat_map(|(pair, _)| pair.map(|end| end.host)).chain(self.slowed_at.keys().copied());
         Round { began: now, tests: tests.collect(), is_awaited, traffic_of: traffic_of.collect() }
     }
 
-    fn shares(&self) -> Shares {
+    fn sampling_quotas(&self) -> SamplingQuotas {
         let mut paths: BTreeMap<HostId, usize> = BTreeMap::new();
         self.paths.keys().flatten().for_each(|end| *paths.entry(end.host).or_default() += 1);
-        Shares(paths.into_iter().map(|(host, paths)| (host, (paths / SAMPLING).max(SAMPLING))).collect())
+        let quota = |paths: usize| (paths / SAMPLE_ONE_IN).max(MIN_PATHS_PER_HOST);
+        SamplingQuotas(paths.into_iter().map(|(host, paths)| (host, quota(paths))).collect())
     }
 
-    /// The troubled paths, and the witnesses that they need. Forgets the witnesses that nobody needs.
-    fn choose_close(&mut self, state: &NetworkState, now: Tick) -> BTreeSet<Pair> {
-        let (mut close, mut in_panel, mut watched) = (BTreeSet::new(), BTreeSet::new(), BTreeMap::new());
+    /// Chooses the paths to watch: the troubled ones, and those to and between their witnesses. Removes the
+    /// paths without a tunnel that no comparison needs any more.
+    fn choose_watched_paths(&mut self, state: &NetworkState, now: Tick) -> BTreeSet<Pair> {
+        let (mut watched, mut being_compared, mut watched_per_host) =
+            (BTreeSet::new(), BTreeSet::new(), BTreeMap::new());
         let members = std::cell::LazyCell::new(|| Participants::of(state));
         for troubled in self.troubled_by_urgency(state, now) {
             let Some(owner) = state.network_or_trunk(self.paths[&troubled].network) else { continue };
             let mut hosts = Vec::from(troubled.map(|end| end.host));
-            if !self.has_sick_end(&troubled) && !hosts.iter().any(|host| in_panel.contains(host)) {
-                hosts.extend(self.witnesses(&members, owner, troubled, &in_panel));
-                in_panel.extend(hosts.iter().copied());
+            if !self.has_sick_end(&troubled) && !hosts.iter().any(|host| being_compared.contains(host)) {
+                hosts.extend(self.witnesses(&members, owner, troubled, &being_compared));
+                being_compared.extend(hosts.iter().copied());
             }
             let pairs =
                 hosts.iter().enumerate().flat_map(|(at, one)| hosts[..at].iter().map(|other| [*one, *other]));
             for pair in pairs.filter_map(|hosts| pair_of(state, owner, hosts)) {
-                if pair.iter().all(|end| watched.get(&end.host) < Some(&MOST_CLOSE)) && close.insert(pair) {
-                    pair.iter().for_each(|end| *watched.entry(end.host).or_insert(0) += 1);
-                    self.require(pair, owner);
+                if pair.iter().all(|end| watched_per_host.get(&end.host) < Some(&MAX_WATCHED_PATHS_PER_HOST))
+                    && watched.insert(pair)
+                {
+                    pair.iter().for_each(|end| *watched_per_host.entry(end.host).or_insert(0) += 1);
+                    self.ensure_path(pair, owner);
                 }
             }
         }
-        self.paths.retain(|pair, path| path.has_tunnel || close.contains(pair));
-        close
+        self.paths.retain(|pair, path| path.has_tunnel || watched.contains(pair));
+        watched
     }
 
-    /// The order is stable, so that the same paths collect enough packets.
+    /// The troubled paths that can be tested and still matter, ordered by [`Urgency`].
     fn troubled_by_urgency(&self, state: &NetworkState, now: Tick) -> Vec<Pair> {
         let ranked = self.paths.iter().filter_map(|(pair, path)| {
             let (since, is_explained) = (path.history.troubled_since()?, self.has_sick_end(pair));
-            let is_open = !is_explained && now < since + timing::PATH_RESULT;
             let is_between_pools = state.pool_link(pair[0].host, pair[1].host).is_some();
             let is_needed =
                 (path.has_tunnel || is_explained) && pair.iter().all(|end| self.is_ready(end.host));
-            let is_spare = is_explained && path.history.fault().is_none();
-            is_needed.then_some(((!is_open, is_explained, is_spare, is_between_pools, since), *pair))
+            let urgency = Urgency {
+                is_explained_or_old: is_explained || now >= since + timing::PATH_RESULT,
+                has_sick_end: is_explained,
+                has_sick_end_but_no_fault: is_explained && path.history.fault().is_none(),
+                is_between_pools,
+                troubled_since: since,
+            };
+            is_needed.then_some((urgency, *pair))
         });
         BTreeSet::from_iter(ranked).into_iter().map(|(_, pair)| pair).collect()
     }
 
-    /// One more host for each end, from its pool if possible. The paths among all four show who is to blame.
+    /// Chooses one more host for each end of a troubled path. The paths among all four show who is to blame.
     fn witnesses(
         &self,
         members: &Participants<'_>,
@@ -220,12 +293,16 @@ impl PathTable {
                     && End::of(state, owner, host.id)
                         .is_some_and(|it| !pair.contains(&it) && !self.sick.contains_key(&it))
             });
-            let best = free.min_by_key(|host| (Some(host.pool) != pool, pools.contains(&Some(host.pool))));
+            let best = free.min_by_key(|host| WitnessOrder {
+                is_outside_own_pool: Some(host.pool) != pool,
+                is_in_pool_of_an_end: pools.contains(&Some(host.pool)),
+            });
             found.extend(best.map(|host| host.id));
         }
         found
     }
 
+    /// Adds the counts of a finished round to the histories of its paths.
     pub(crate) fn take_result(&mut self, round: &Round, counted: &Counted, now: Tick) {
         self.traffic = counted.traffic.iter().copied().collect();
         let saturated = self.traffic.iter().filter(|(_, level)| **level == TrafficLevel::Saturated);
@@ -244,7 +321,7 @@ impl PathTable {
         let [Some(there), Some(back)] = [0, 1].map(|at| losses(test, &test.directions[at], &arrived[at]))
         else {
             if !was_uncounted {
-                path.history.distrust();
+                path.history.discard_recent_losses();
             }
             return;
         };
@@ -266,11 +343,11 @@ impl PathTable {
     }
 }
 
-/// `None` if more frames have arrived than were sent.
-fn losses(test: &Test, direction: &Direction, arrived: &[u32]) -> Option<Vec<(u16, Count)>> {
+/// The sent and lost packets of one direction, by payload size. `None` if more have arrived than were sent.
+fn losses(test: &Test, direction: &Direction, arrived: &[u32]) -> Option<Vec<(u16, PacketCount)>> {
     let count = |(volley, arrived): (&Volley, &u32)| {
         let sent = direction.sent(volley);
-        Some((volley.size, Count { sent, lost: sent.checked_sub(*arrived)? }))
+        Some((volley.size, PacketCount { sent, lost: sent.checked_sub(*arrived)? }))
     };
     test.volleys.iter().zip(arrived).map(count).collect()
 }
@@ -293,21 +370,21 @@ fn direction(
     })
 }
 
-/// A bit for each slot that is taken.
+/// The slots of a round that each host and each link has given away, with one bit for each slot.
 #[derive(Default)]
-struct Slots {
+struct TakenSlots {
     of_hosts: BTreeMap<HostId, u32>,
     of_links: BTreeMap<PoolLink, u32>,
 }
 
-impl Slots {
-    /// The first slots that are free at both hosts and on their link, if there are enough.
+impl TakenSlots {
+    /// Reserves the first `count` slots that are free at both hosts and on their link, if there are enough.
     fn take(&mut self, hosts: [HostId; 2], link: Option<PoolLink>, count: usize) -> Option<Vec<u32>> {
         let of_link = link.map(|link| self.of_links.entry(link).or_default());
         let spared = if link.is_some() && count > 1 { ODD_SLOTS } else { 0 };
         let of_hosts = hosts.iter().filter_map(|host| self.of_hosts.get(host));
         let taken = of_hosts.chain(of_link.as_deref()).fold(spared, |all, bits| all | bits);
-        let free = Vec::from_iter((0..SLOTS).filter(|slot| taken & 1 << slot == 0).take(count));
+        let free = Vec::from_iter((0..SLOTS_PER_ROUND).filter(|slot| taken & 1 << slot == 0).take(count));
         if free.len() < count {
             return None;
         }

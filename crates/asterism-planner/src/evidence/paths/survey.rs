@@ -7,7 +7,7 @@ use std::{
 
 use asterism_model::{Cause, HostId, NetworkId, NetworkState, PrivateNetwork, trunk::TAG_OVERHEAD};
 
-use super::{History, MeasuredPath, Pair, PathTable, pair_of};
+use super::{MeasuredPath, Pair, PathHistory, PathTable, pair_of};
 use crate::{
     base::tick::Tick,
     layout::{links::Fabric, participants::Participants},
@@ -18,7 +18,7 @@ pub fn tag_size(network: &PrivateNetwork) -> u16 {
     network.trunk.map_or(0, |_| TAG_OVERHEAD)
 }
 
-/// The ends of all tunnels. In stars, the lower host comes first.
+/// The two hosts of each tunnel of a network. In stars, the host that is farther from the root comes first.
 pub fn tunnel_pairs(fabric: &Fabric<'_>) -> impl Iterator<Item = [HostId; 2]> {
     let of_stars =
         fabric.links().into_iter().flat_map(|(host, uplinks)| uplinks.into_iter().map(move |up| [host, up]));
@@ -26,6 +26,8 @@ pub fn tunnel_pairs(fabric: &Fabric<'_>) -> impl Iterator<Item = [HostId; 2]> {
 }
 
 impl PathTable {
+    /// Lists the paths of the state's tunnels anew. Asks for a result of each path that is new, has other
+    /// frame sizes, or leads to a future center.
     pub(crate) fn survey(&mut self, state: &NetworkState, now: Tick) {
         let old_sizes = replace(&mut self.sizes, sizes(state));
         let old_successors = replace(&mut self.successors, successors(state));
@@ -37,7 +39,7 @@ impl PathTable {
                 let Some(pair) = pair_of(state, owner, hosts) else { continue };
                 let is_new = |role| self.successors.contains(&role) && !old_successors.contains(&role);
                 let has_successor = hosts.iter().any(|host| is_new((owner.id, *host)));
-                let path = self.require(pair, owner);
+                let path = self.ensure_path(pair, owner);
                 path.has_tunnel = true;
                 if is_resized || has_successor || !old_paths.contains_key(&pair) {
                     path.asked_at = Some(now);
@@ -45,14 +47,15 @@ impl PathTable {
             }
         }
         for (pair, old) in old_paths {
-            self.keep(state, pair, old, now);
+            self.carry_over(state, pair, old, now);
         }
         self.hosts.retain(|host, _| state.hosts().contains_key(host));
         self.revision = state.revision();
     }
 
-    /// Carries over what is known of a path. One that has lost its tunnel may still show who is sick.
-    fn keep(&mut self, state: &NetworkState, pair: Pair, old: MeasuredPath, now: Tick) {
+    /// Carries over what is known of a path. A path that has lost its tunnel stays, since it may still show
+    /// who is sick.
+    fn carry_over(&mut self, state: &NetworkState, pair: Pair, old: MeasuredPath, now: Tick) {
         let hosts = pair.map(|end| end.host);
         let is_possible = |owner: &&PrivateNetwork| {
             hosts.iter().all(|host| state.hosts().get(host).is_some_and(|host| owner.spans(host)))
@@ -61,7 +64,7 @@ impl PathTable {
         if !self.paths.contains_key(&pair)
             && let Some(owner) = state.network_or_trunk(old.network).filter(is_possible)
         {
-            self.require(pair, owner);
+            self.ensure_path(pair, owner);
         }
         let Some(new) = self.paths.get_mut(&pair) else { return };
         let MeasuredPath { has_tunnel, network, size, is_encrypted, .. } = *new;
@@ -70,12 +73,12 @@ impl PathTable {
         *new = MeasuredPath { has_tunnel, network, size, is_encrypted, asked_at, ..old };
     }
 
-    /// Makes the tests of a path cover the frames of this owner of tunnels.
-    pub(super) fn require(&mut self, pair: Pair, owner: &PrivateNetwork) -> &mut MeasuredPath {
-        let size = self.size_of(owner);
+    /// Adds the path if it is new, and makes its tests cover the frames of this owner of tunnels.
+    pub(super) fn ensure_path(&mut self, pair: Pair, owner: &PrivateNetwork) -> &mut MeasuredPath {
+        let size = self.largest_payload_of(owner);
         let path = self.paths.entry(pair).or_insert_with(|| MeasuredPath {
             has_tunnel: false,
-            history: History::default(),
+            history: PathHistory::default(),
             culprit: None,
             network: owner.id,
             size,
@@ -92,12 +95,12 @@ impl PathTable {
         path
     }
 
-    pub(super) fn size_of(&self, owner: &PrivateNetwork) -> u16 {
+    pub(super) fn largest_payload_of(&self, owner: &PrivateNetwork) -> u16 {
         self.sizes.get(&owner.id).copied().unwrap_or(owner.mtu)
     }
 }
 
-/// An owner counts once it has tunnels.
+/// The largest payload of each owner of tunnels. An owner is listed once it has a topology.
 fn sizes(state: &NetworkState) -> BTreeMap<NetworkId, u16> {
     let mut sizes = BTreeMap::new();
     for network in state.networks().values().filter(|it| state.topology(it.id).is_some()) {
@@ -107,7 +110,9 @@ fn sizes(state: &NetworkState) -> BTreeMap<NetworkId, u16> {
     sizes
 }
 
-/// The successor of a sick center has just been compared with it, and each further round costs traffic.
+/// The hosts that are about to become a center or the root. Their paths are tested before they take over. The
+/// successor of a sick center is left out: it has just been compared with that center, and each further round
+/// costs traffic.
 fn successors(state: &NetworkState) -> BTreeSet<(NetworkId, HostId)> {
     let all = state.topologies().iter().flat_map(|(network, topology)| {
         let root = topology.next_pool.and_then(|next| Some(topology.stars.get(&next.pool)?.center.holder));

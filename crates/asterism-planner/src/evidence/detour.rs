@@ -15,11 +15,12 @@ pub(crate) struct Detour {
     pub way_back: WayBack,
 }
 
+/// Whether the leader can steer a bond back from its detour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum WayBack {
-    /// To the best uplink that works.
+    /// The bond can return to this host, the best uplink that works.
     To(HostId),
-    /// This other uplink can't be drained, since its host does not answer.
+    /// The bond must stay: the uplink to this host can't be drained, since the host does not answer.
     Silent(HostId),
     /// No better uplink has a working path to the root.
     None,

@@ -6,12 +6,13 @@ use asterism_model::{HostId, NetworkId, Shared};
 
 use crate::base::{tick::Tick, timing};
 
-/// By the two ends, the lower one first.
-type OfNetwork = BTreeMap<[HostId; 2], Vec<Interruption>>;
+/// The outages in one network, by the two hosts of a tunnel, the lower id first.
+type InterruptionsByTunnel = BTreeMap<[HostId; 2], Vec<Interruption>>;
 
+/// The recent brief outages of all tunnels, from which `verify` reports flapping.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Interruptions {
-    networks: Shared<BTreeMap<NetworkId, OfNetwork>>,
+    networks: Shared<BTreeMap<NetworkId, InterruptionsByTunnel>>,
     /// When old entries are removed next.
     prune_at: Tick,
 }
@@ -24,7 +25,7 @@ pub struct Interruption {
 }
 
 impl Interruptions {
-    /// Both ends report an outage, and it counts once.
+    /// Records an outage of a tunnel. Both ends report it, so reports that overlap are merged.
     pub fn add(&mut self, network: NetworkId, host: HostId, peer: HostId, new: Interruption) {
         self.prune(new.ended);
         let known = self.networks.entry(network).or_default().entry(ends(host, peer)).or_default();
@@ -34,6 +35,7 @@ impl Interruptions {
         }
     }
 
+    /// Whether any outage of the network's tunnels is on record.
     pub fn concerns(&self, network: NetworkId) -> bool {
         self.networks.contains_key(&network)
     }

@@ -50,7 +50,7 @@ pub struct Evidence {
     pub changed_at: BTreeMap<NetworkId, Tick>,
     /// What test packets show.
     pub measured: Arc<PathTable>,
-    /// Only for reports. No plan gets them.
+    /// The recent brief outages of tunnels. Only reports read them; plans do not.
     pub interruptions: Interruptions,
     /// The owners of tunnels whose VMs wait for their announcement to the VLAN. Only for reports.
     pub unannounced_since: BTreeMap<NetworkId, Tick>,
@@ -79,6 +79,7 @@ impl Evidence {
             && self.view(network, host).is_none_or(|view| !view.picture.lags && view.has_only(keys))
     }
 
+    /// What a host shows of one network. `None` if the leader has no picture of the host.
     pub(crate) fn view(&self, network: NetworkId, host: HostId) -> Option<View<'_>> {
         self.pictures.get(&host).map(|picture| View { picture, network })
     }
@@ -98,7 +99,8 @@ impl Evidence {
         self.joined_since(one, other).is_some()
     }
 
-    /// Since when this is so.
+    /// Since when a tunnel between the two hosts has been up. `None` if none is, or if either host reports
+    /// all as down.
     pub fn joined_since(&self, one: HostId, other: HostId) -> Option<Tick> {
         let up = |path: Path| match path {
             Path::Up { since } => Some(since),
@@ -126,20 +128,21 @@ impl Evidence {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostEvidence {
     pub session: SessionEvidence,
-    /// It accepts connections, and the leader has yet to read it. Its silence proves nothing.
+    /// Whether the host accepts connections, and the leader has yet to read it. Its silence then proves
+    /// nothing.
     pub is_queued: bool,
-    /// The summary of its [`TunnelTable`] for each peer. Used only while the session is up.
+    /// The summary of the host's [`TunnelTable`] for each peer. Used only while the session is up.
     pub paths: Shared<BTreeMap<HostId, Path>>,
     /// When the carriers of this host last changed. Its IPsec daemon then has to negotiate with its peers.
     /// Until it has, tunnels that are down say nothing about the host.
     pub agreeing_since: Option<Tick>,
     /// When a firewall last moved tunnels of this host to another bridge, which restarts their BFD.
     pub rebuilt_at: Option<Tick>,
-    /// Whether its pool reports it as down: shut down, or dead for ten minutes. A host that the pool calls
-    /// live may be dead.
+    /// Whether the host's pool reports it as down: shut down, or dead for ten minutes. A host that the pool
+    /// calls live may be dead.
     pub is_down_in_pool: bool,
-    /// How often it lost its roles although it answered, for example for lack of CPU time. An election does
-    /// not help such a host, and interrupts others.
+    /// How often the host lost its roles although it answered, for example for lack of CPU time. An election
+    /// does not help such a host, and interrupts others.
     pub flaps: FlapDamping,
     /// Why the host was judged dead, if it has shown no sign of life since. The election that follows removes
     /// the tunnels whose state proved the death, and an OVSDB session outlives its host by seconds.
@@ -166,7 +169,8 @@ impl HostEvidence {
         }
     }
 
-    /// What a peer's report counts as, beside this host's own. A peer sees a rebuilt tunnel as lost.
+    /// What a peer's report of a path counts as, given this host's `own` report. A peer sees a tunnel that
+    /// this host has rebuilt as lost, so the host's own report replaces that loss.
     pub fn discount(&self, own: Path, of_peer: Path) -> Path {
         let is_rebuilt = matches!(own, Path::Pending { since } if Some(since) <= self.rebuilt_at);
         if is_rebuilt && matches!(of_peer, Path::Down { .. }) { own } else { of_peer }
@@ -180,9 +184,9 @@ impl HostEvidence {
         }
     }
 
-    /// When the state of its tunnels counts against a host that answers. The arguments are the time since
-    /// when they are down, and when the carriers at the other ends last changed: an IPsec daemon that gets a
-    /// new peer may restart with all of them.
+    /// The time from which lost tunnels count against a host that answers. They have been down since
+    /// `down_since`. `peers_agreeing` is when the carriers at their other ends last changed: an IPsec daemon
+    /// that gets a new peer may restart with all of them.
     pub fn lost_from(
         &self,
         down_since: Tick,
@@ -200,20 +204,21 @@ pub enum SessionEvidence {
     Up {
         since: Tick,
     },
-    /// There has been none since this leadership began or the host was added. The host may not have been
-    /// tried yet.
+    /// There has been no session since this leadership began or the host was added. The host may not have
+    /// been tried yet.
     Awaited {
         since: Tick,
         why: String,
     },
-    /// There was one, and it was lost.
+    /// There was a session, and it was lost.
     Down {
         since: Tick,
         why: String,
     },
 }
 
-/// All tunnels from one host to another, as one of the two reports them.
+/// The BFD state of all tunnels from one host to another, as one of the two reports it. For what test packets
+/// show, see [`paths`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Path {
     /// BFD has been up on at least one tunnel since then.

@@ -16,28 +16,30 @@ use crate::{
     layout::loop_guard::{Layout, Layouts},
 };
 
-/// Dereferences to the [`ObservedHost`] that it was built from.
+/// What one host's OVSDB shows, indexed by network. It dereferences to the [`ObservedHost`] that it was built
+/// from.
 #[derive(Debug, Clone)]
 pub struct Picture {
     shown: Arc<ObservedHost>,
-    /// In the order of the bridges.
-    contents: Vec<Arc<Contents>>,
+    /// One entry for each bridge, in the order of the bridges in `shown`.
+    contents: Vec<Arc<BridgeIndex>>,
     /// Which bridges have ports of which network, with their index in `contents`; sorted.
-    places: Vec<(NetworkId, usize, RowUuid)>,
+    network_bridges: Vec<(NetworkId, usize, RowUuid)>,
     /// The peers of all tunnels with their addresses, sorted and unique.
     ends: Vec<(HostId, IpAddr)>,
     table: Arc<TunnelTable>,
     probes: ProbeTable,
 }
 
-/// Our rows on one bridge.
+/// What Asterism's rows on one bridge contain.
 #[derive(Debug, Default)]
-struct Contents {
+struct BridgeIndex {
     layouts: Vec<(NetworkId, Layout)>,
-    /// Including carriers; sorted by port.
+    /// All tunnels including carriers, sorted by port.
     tunnels: Vec<TunnelEnd>,
     /// The members that bonds send over, if the switch reports them.
     active: Vec<(NetworkId, Member)>,
+    /// The networks for [`Picture::unfinished`].
     unfinished: Vec<NetworkId>,
 }
 
@@ -63,16 +65,16 @@ impl Picture {
             match known.next_if(|((earlier, _), _)| *earlier == uuid) {
                 Some(((_, earlier), contents)) if earlier.is_one_with(bridge) => Arc::clone(contents),
                 Some(((_, earlier), contents)) => {
-                    Arc::new(Contents::of(bridge, Some((earlier, contents)), arrival.now))
+                    Arc::new(BridgeIndex::of(bridge, Some((earlier, contents)), arrival.now))
                 }
-                None => Arc::new(Contents::of(bridge, None, arrival.now)),
+                None => Arc::new(BridgeIndex::of(bridge, None, arrival.now)),
             }
         });
-        let contents: Vec<Arc<Contents>> = contents.collect();
-        let mut places = Vec::with_capacity(contents.len());
+        let contents: Vec<Arc<BridgeIndex>> = contents.collect();
+        let mut network_bridges = Vec::with_capacity(contents.len());
         let mut ends: Vec<(HostId, IpAddr)> = Vec::new();
         for (index, (uuid, contents)) in shown.bridges.keys().zip(&contents).enumerate() {
-            places.extend(contents.layouts.iter().map(|(network, _)| (*network, index, *uuid)));
+            network_bridges.extend(contents.layouts.iter().map(|(network, _)| (*network, index, *uuid)));
             for end in contents.tunnels.iter().filter_map(|tunnel| Some((tunnel.peer, tunnel.remote?))) {
                 // Most peers have one address, and ids are quicker to compare.
                 let first = ends.partition_point(|(peer, _)| *peer < end.0);
@@ -83,8 +85,8 @@ impl Picture {
                 }
             }
         }
-        places.sort_unstable();
-        let reports = places.iter().filter(|(network, ..)| !is_carrier_network(*network)).flat_map(
+        network_bridges.sort_unstable();
+        let reports = network_bridges.iter().filter(|(network, ..)| !is_carrier_network(*network)).flat_map(
             |(network, index, _)| contents[*index].tunnels.iter().filter(|end| end.network == *network),
         );
         let reports =
@@ -93,12 +95,12 @@ impl Picture {
         let table = before.map(|before| Arc::clone(&before.table)).unwrap_or_default();
         let table = Arc::new(table.next(reports.collect(), active, arrival));
         let probes = ProbeTable::next(before.map(Self::probes), &shown, arrival);
-        Self { shown, contents, places, ends, table, probes }
+        Self { shown, contents, network_bridges, ends, table, probes }
     }
 
-    fn places_of(&self, network: NetworkId) -> impl Iterator<Item = &(NetworkId, usize, RowUuid)> {
-        let from = self.places.partition_point(|(other, ..)| *other < network);
-        self.places[from..].iter().take_while(move |(other, ..)| *other == network)
+    fn bridge_entries_of(&self, network: NetworkId) -> impl Iterator<Item = &(NetworkId, usize, RowUuid)> {
+        let from = self.network_bridges.partition_point(|(other, ..)| *other < network);
+        self.network_bridges[from..].iter().take_while(move |(other, ..)| *other == network)
     }
 
     pub fn tunnels(&self) -> &Arc<TunnelTable> {
@@ -116,12 +118,14 @@ impl Picture {
 
     /// The bridges with our ports of one network.
     pub fn bridges_of(&self, network: NetworkId) -> impl Iterator<Item = &ObservedBridge> {
-        self.places_of(network).filter_map(|(.., uuid)| self.shown.bridges.get(uuid)).map(|bridge| &**bridge)
+        self.bridge_entries_of(network)
+            .filter_map(|(.., uuid)| self.shown.bridges.get(uuid))
+            .map(|bridge| &**bridge)
     }
 
     /// The bridges with our ports. Networks that share tunnels have none.
     pub fn wired_bridges(&self) -> impl Iterator<Item = (&RowUuid, &Shared<ObservedBridge>)> {
-        self.places.iter().filter_map(|(.., uuid)| self.shown.bridges.get_key_value(uuid))
+        self.network_bridges.iter().filter_map(|(.., uuid)| self.shown.bridges.get_key_value(uuid))
     }
 
     /// Our ports of one network.
@@ -132,23 +136,24 @@ impl Picture {
 
     /// The ports of carriers.
     pub fn carriers(&self) -> impl Iterator<Item = &ObservedPort> {
-        let from = self.places.partition_point(|(network, ..)| !is_carrier_network(*network));
-        let mut networks: Vec<NetworkId> = self.places[from..].iter().map(|(network, ..)| *network).collect();
+        let from = self.network_bridges.partition_point(|(network, ..)| !is_carrier_network(*network));
+        let mut networks: Vec<NetworkId> =
+            self.network_bridges[from..].iter().map(|(network, ..)| *network).collect();
         networks.dedup();
         networks.into_iter().flat_map(|network| self.ports_of(network)).map(|(_, port)| port)
     }
 
     /// The tunnels in each port, including carriers.
     pub fn layouts(&self) -> Layouts {
-        let of_network = |places: &[(NetworkId, usize, RowUuid)]| {
-            let (network, ..) = *places.first()?;
-            let all = places.iter().flat_map(|(_, index, _)| &self.contents[*index].layouts);
+        let of_network = |network_bridges: &[(NetworkId, usize, RowUuid)]| {
+            let (network, ..) = *network_bridges.first()?;
+            let all = network_bridges.iter().flat_map(|(_, index, _)| &self.contents[*index].layouts);
             let mut parts = all.filter(|(other, _)| *other == network).map(|(_, layout)| layout);
             let mut layout = parts.next()?.clone();
             parts.for_each(|part| layout.extend(part));
             Some((network, layout))
         };
-        self.places.chunk_by(|one, other| one.0 == other.0).filter_map(of_network).collect()
+        self.network_bridges.chunk_by(|one, other| one.0 == other.0).filter_map(of_network).collect()
     }
 
     /// The peers of all tunnels, including carriers.
@@ -199,7 +204,7 @@ pub(crate) fn unshared_bridges<'a>(
     })
 }
 
-impl Contents {
+impl BridgeIndex {
     fn of(bridge: &ObservedBridge, before: Option<(&ObservedBridge, &Self)>, now: Tick) -> Self {
         let mut tunnels = Vec::with_capacity(bridge.ports.len());
         let (mut active, mut unfinished) = (Vec::new(), Vec::new());

@@ -4,13 +4,16 @@ use asterism_model::Host;
 
 use crate::base::{tick::Tick, timing};
 
-/// A disabled host gets no bridges, so the time for that work counts from its return.
+/// Whether an XCP-ng pool has a host in service. A disabled host gets no bridges, so the time for that work
+/// counts from its return.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum PoolService {
     /// The host is in a static pool, or this leader has only seen it in service.
     #[default]
     Steady,
+    /// The pool has taken the host out of service.
     Suspended,
+    /// The host has been back in service since then.
     ReturnedAt(Tick),
 }
 
@@ -31,6 +34,7 @@ impl PoolService {
         }
     }
 
+    /// Whether the host has returned so recently that its pool may still be creating its bridges.
     pub fn is_returning(self, now: Tick) -> bool {
         matches!(self, Self::ReturnedAt(at) if now < at + timing::POOL_WORK)
     }

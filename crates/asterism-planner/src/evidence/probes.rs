@@ -9,39 +9,45 @@ use asterism_model::{BfdState, HostId, NetworkId, ObservedHost, SiteBridge, Vlan
 use super::Arrival;
 use crate::base::{tick::Tick, timing};
 
-/// A probe may fail this often before it must be up for longer each time.
+/// How often a probe may fail before it must be up for longer after each further failure. A lower value would
+/// distrust a VLAN after a single outage, and a higher one would let a flapping VLAN count against hosts more
+/// often.
 const UNDAMPED_FAILURES: u8 = 2;
-/// How often that time doubles: to 28 s.
-const MOST_DOUBLINGS: u8 = 3;
+/// How often [`timing::PROBE_START`] doubles for a flapping probe: up to 28 s. With more, a probe that has
+/// healed would take longer to count against other hosts again.
+const MAX_DOUBLINGS: u8 = 3;
 
+/// The probes of one host: BFD sessions with other hosts through a gateway's VLAN.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ProbeTable(BTreeMap<ProbeId, ProbeEvidence>);
 
+/// One host's end of a probe.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProbeEvidence {
     pub place: VlanPlace,
+    /// Whether a NIC that carries the VLAN has a link.
     pub has_link: bool,
     pub phase: ProbePhase,
-    /// Since when this leader has seen it up, or not up.
+    /// Since when this leader has seen the probe up, or not up.
     pub since: Tick,
-    /// How often it has failed without working for [`timing::STABLE_TUNNEL`] in between.
+    /// How often the probe has failed without working for [`timing::STABLE_TUNNEL`] in between.
     failures: u8,
     /// Each of the [`suspicions`], and since when. `None` if the probe has worked in spite of it.
     suspicions: BTreeMap<String, Option<Tick>>,
 }
 
+/// The state of a probe, with the delays that keep a brief change from counting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProbePhase {
+    /// The switch reports no state.
     Unreported,
-    /// It is new, or has just failed.
-    Awaited {
-        until: Tick,
-    },
+    /// The probe is not up, but it is new or has only just failed.
+    Awaited { until: Tick },
+    /// The probe has been down for long enough to count.
     Silent,
-    /// It is up after a failure.
-    Returned {
-        until: Tick,
-    },
+    /// The probe is up after a failure, and does not count against other hosts yet.
+    Returned { until: Tick },
+    /// The probe is up, and counts.
     Steady,
 }
 
@@ -83,7 +89,7 @@ impl ProbeTable {
         self.0.get(&id)
     }
 
-    /// By peer.
+    /// The probes of one network's gateway, with their peers.
     pub fn of(&self, network: NetworkId) -> impl Iterator<Item = (HostId, &ProbeEvidence)> {
         let [first, last] = [0, u32::MAX].map(|peer| ProbeId { network, peer: HostId(peer) });
         self.0.range(first..=last).map(|(id, entry)| (id.peer, entry))
@@ -116,7 +122,7 @@ impl ProbeEvidence {
         matches!(self.phase, ProbePhase::Returned { .. } | ProbePhase::Steady)
     }
 
-    /// A row that may explain its silence.
+    /// A row of the host that may explain why the probe is silent.
     pub fn suspicion(&self) -> Option<&String> {
         self.suspicions.iter().find_map(|(text, since)| since.map(|_| text))
     }
@@ -142,7 +148,7 @@ impl ProbeEvidence {
                 self.phase = ProbePhase::Awaited { until: now + timing::PROBE_FAILURE };
             }
             (false, true) if before.failures > 0 || before.phase == ProbePhase::Silent => {
-                let doublings = before.failures.saturating_sub(UNDAMPED_FAILURES).min(MOST_DOUBLINGS);
+                let doublings = before.failures.saturating_sub(UNDAMPED_FAILURES).min(MAX_DOUBLINGS);
                 let until = now + timing::doubled(timing::PROBE_START, doublings.into());
                 self.phase = ProbePhase::Returned { until };
             }

@@ -3,7 +3,7 @@
 //!
 //! A report can be missing or late, and decisions must then not follow it. So they read the state of a
 //! tunnel, and the member that a bond uses, from this table and never from the rows. [`Basis`] lists the
-//! cases in which the two differ.
+//! cases in which the table differs from the rows.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use crate::{
     evidence::Path,
 };
 
-/// Carriers have no BFD, and are not listed.
+/// The state of each tunnel of one host. Carriers have no BFD, and are not listed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct TunnelTable {
     /// Sorted by network and peer.
@@ -24,7 +24,7 @@ pub struct TunnelTable {
     assumptions: Assumptions,
 }
 
-/// By network and peer.
+/// The tunnels of one host whose reports the leader overrules, by network and peer.
 pub type Assumptions = BTreeMap<(NetworkId, HostId), Assumption>;
 
 /// The host's end of one tunnel.
@@ -32,21 +32,23 @@ pub type Assumptions = BTreeMap<(NetworkId, HostId), Assumption>;
 pub struct TunnelEvidence {
     pub network: NetworkId,
     pub peer: HostId,
+    /// The state in the host's database.
     pub reported: BfdState,
     /// The reported state, unless the table has an [`Assumption`] for the tunnel.
     pub state: BfdState,
-    /// Since when this leader has seen it alive, down, or not up yet.
+    /// Since when this leader has seen the tunnel in its present condition: alive, down, or not up yet.
     pub since: Tick,
-    /// Since when this leader has seen its row with these addresses and keys.
+    /// Since when this leader has seen the tunnel's row with these addresses and keys.
     pub configured: Tick,
-    /// How often it has failed without working for [`timing::STABLE_TUNNEL`] in between.
+    /// How often the tunnel has failed without working for [`timing::STABLE_TUNNEL`] in between.
     pub failures: u8,
 }
 
+/// Why, and for how long, the leader overrules the reported state of a tunnel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Assumption {
     pub basis: Basis,
-    /// From then on, the report counts again.
+    /// When the reported state counts again.
     pub until: Tick,
 }
 
@@ -64,6 +66,7 @@ pub enum Basis {
 /// A member of a bond.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Member {
+    /// The tunnel to this peer.
     Tunnel(HostId),
     /// The patch to a gateway's VLAN.
     Patch,
@@ -71,7 +74,7 @@ pub enum Member {
 
 /// What the leader knows when a picture arrives, apart from the previous one.
 pub struct Arrival {
-    /// Assumptions end with their session.
+    /// Whether this is the first picture of a session. Assumptions end with their session.
     pub is_new_session: bool,
     /// The tunnels whose sentinel has failed in this picture.
     pub suspects: Assumptions,
@@ -97,6 +100,7 @@ impl TunnelEvidence {
         (self.network, self.peer)
     }
 
+    /// Continues `since` and `failures` from the tunnel's entry in the previous table.
     fn follow(&mut self, before: &Self, now: Tick) {
         let is_same = (self.lives(), self.is_down()) == (before.lives(), before.is_down());
         self.since = if is_same { before.since } else { now };
@@ -209,8 +213,8 @@ impl TunnelTable {
         pairs.filter(|[before, after]| before.state != after.state).collect()
     }
 
-    /// The summary for each peer, which elections and outages read. It continues the previous summary, since
-    /// a path outlives single tunnels. `None`: this is the leader's first picture of the host.
+    /// The summary for each peer, which elections and outages read. It continues the summary `before`, since
+    /// a path outlives single tunnels. `before` is `None` for the leader's first picture of the host.
     pub fn paths(&self, before: Option<&BTreeMap<HostId, Path>>, now: Tick) -> BTreeMap<HostId, Path> {
         let mut best: BTreeMap<HostId, BfdState> = BTreeMap::new();
         for &TunnelEvidence { peer, state, .. } in &self.tunnels {

@@ -8,6 +8,7 @@ use asterism_model::{
 use super::{Member, TunnelEvidence};
 use crate::evidence::picture::Picture;
 
+/// One network on one host.
 #[derive(Clone, Copy)]
 pub(crate) struct View<'a> {
     pub picture: &'a Picture,
@@ -15,7 +16,7 @@ pub(crate) struct View<'a> {
 }
 
 impl<'a> View<'a> {
-    /// The state of its end of the tunnel to `peer`. `None` if it has no such tunnel.
+    /// The state of the host's end of the tunnel to `peer`. `None` if it has no such tunnel.
     pub fn link(self, peer: HostId) -> Option<BfdState> {
         self.evidence(peer).map(|tunnel| tunnel.state)
     }
@@ -28,7 +29,7 @@ impl<'a> View<'a> {
         self.picture.tunnels().of(self.network)
     }
 
-    /// The port with its tunnel to `peer`.
+    /// The port that contains the tunnel to `peer`.
     pub fn port_to(self, peer: HostId) -> Option<(RowUuid, &'a ObservedPort)> {
         self.picture.ports_of(self.network).find(|(_, port)| self.members(port).any(|member| member == peer))
     }
@@ -38,17 +39,17 @@ impl<'a> View<'a> {
         port.interfaces.values().filter_map(move |interface| tunnel_peer(self.network, &interface.name))
     }
 
-    /// Those of them that are up and not drained.
+    /// The peers of a port's tunnels that are up and not drained.
     pub fn usable_members(self, port: &'a ObservedPort) -> impl Iterator<Item = HostId> {
         self.members(port).filter(move |peer| self.link(*peer) == Some(BfdState::Up))
     }
 
-    /// The member that its bond uses.
+    /// The member that the host's bond uses.
     pub fn active(self) -> Option<Member> {
         self.picture.tunnels().active(self.network)
     }
 
-    /// Its end of the tunnel to `peer`.
+    /// The interface row of the tunnel to `peer`.
     pub fn tunnel(self, peer: HostId) -> Option<&'a ObservedInterface> {
         self.interfaces().find(|interface| tunnel_peer(self.network, &interface.name) == Some(peer))
     }
@@ -58,19 +59,19 @@ impl<'a> View<'a> {
         self.evidence(peer).is_some_and(TunnelEvidence::lives)
     }
 
-    /// Its port towards the root or the VLAN, in a network of stars.
+    /// The host's port towards the root or the VLAN, in a network of stars.
     pub fn uplink(self) -> Option<(RowUuid, &'a ObservedPort)> {
         self.picture
             .ports_of(self.network)
             .find(|(_, port)| port.is_protected == Some(true) && !port.is_blocked)
     }
 
-    /// The hosts to which it has a tunnel.
+    /// The hosts to which this host has a tunnel.
     pub fn peers(self) -> impl Iterator<Item = HostId> {
         self.tunnels().map(|tunnel| tunnel.peer)
     }
 
-    /// Whether its bond sends over the tunnel to `peer`.
+    /// Whether the host's bond sends over the tunnel to `peer`.
     pub fn sends_by(self, peer: HostId) -> bool {
         self.active() == Some(Member::Tunnel(peer)) && self.link(peer).is_some()
     }
@@ -83,34 +84,34 @@ impl<'a> View<'a> {
             .filter(move |other| *other != peer)
     }
 
-    /// Its uplink port, if that is [stopped](ObservedPort::is_stopped).
+    /// The host's uplink port, if it is [stopped](ObservedPort::is_stopped).
     pub fn stopped_bond(self) -> Option<&'a ObservedPort> {
         self.ports().find(|port| port.is_stopped)
     }
 
-    /// Its uplink port, if that has a gateway's patch.
+    /// The host's uplink port, if it has a gateway's patch.
     pub fn patch_port(self) -> Option<&'a ObservedPort> {
         self.ports().find(|port| port.patch.is_some())
     }
 
-    /// Whether it sends into a gateway's VLAN.
+    /// Whether the host sends into a gateway's VLAN.
     pub fn uses_patch(self) -> bool {
         self.patch_port()
             .is_some_and(|port| port.interfaces.is_empty() || self.active() == Some(Member::Patch))
     }
 
-    /// Whether one of its probes through the VLAN of this network's gateway is up.
+    /// Whether one of the host's probes through the VLAN of this network's gateway is up.
     pub fn hears_vlan(self, network: NetworkId) -> bool {
         self.picture.probes().of(network).any(|(_, probe)| probe.is_up())
     }
 
-    /// Whether its patch, or a branch behind it, has a [beacon](ObservedPort::has_beacon).
+    /// Whether the host's patch, or a branch behind it, has a [beacon](ObservedPort::has_beacon).
     pub fn has_beacon(self) -> bool {
         self.patch_port().is_some_and(|port| port.has_beacon)
             || self.picture.branches(self.network).any(|(_, branch)| branch.has_beacon)
     }
 
-    /// The working tunnel to which its bond could be moved, if it sends into a gateway's VLAN.
+    /// If the host's bond sends into a gateway's VLAN: the working tunnel to which it could be moved.
     pub fn tunnel_beside_patch(self) -> Option<HostId> {
         if self.active() != Some(Member::Patch) || !self.has_bond_primary() {
             return None;
@@ -118,13 +119,13 @@ impl<'a> View<'a> {
         self.usable_members(self.patch_port()?).next()
     }
 
-    /// Whether its switch can be told which member a bond should use.
+    /// Whether the host's switch can be told which member a bond should use.
     pub fn has_bond_primary(self) -> bool {
         let version = self.picture.ovs_version.as_ref().and_then(|version| version.parse().ok());
         version.is_some_and(OvsVersion::has_bond_primary)
     }
 
-    /// Whether each of its tunnels has one of these keys.
+    /// Whether each of the host's tunnels in this network has one of these keys.
     pub fn has_only(self, keys: &[Vni]) -> bool {
         self.interfaces().all(|interface| keys.iter().any(|key| interface.has_key(*key)))
     }

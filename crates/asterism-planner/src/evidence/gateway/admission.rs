@@ -1,4 +1,5 @@
-//! Checks a request against what hosts and pools show. The model has checked it against the state.
+//! Checks a request about a gateway against what hosts and pools show. The model has already checked it
+//! against the replicated state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +15,8 @@ use super::{
 };
 use crate::evidence::Evidence;
 
+/// Checks a request to make `to` the center of its pool in the network `name`.
+///
 /// # Errors
 /// The host would become the root of a gateway, and lacks its VLAN. Gateways on shared tunnels move together,
 /// so it must also have each further VLAN that the root has.
@@ -106,8 +109,9 @@ impl Admission<'_> {
         refusal.filter(|_| !is_possible).map_or(Ok(warning), Err)
     }
 
-    /// The state can't compare a gateway that is stored by name only. On a shared VLAN, that one would lose
-    /// its patches, so an unknown VLAN is refused too.
+    /// Refuses a gateway that may share its VLAN with the gateway of `other`. The state can't compare a
+    /// gateway that is stored by name only. On a shared VLAN, that one would lose its patches, so an unknown
+    /// VLAN is refused too.
     fn check_unbound(&self, ours: &Gateway, other: &PrivateNetwork) -> Result<(), String> {
         let Some(theirs) = &other.gateway else { return Ok(()) };
         let tag = |gateway: &Gateway| {

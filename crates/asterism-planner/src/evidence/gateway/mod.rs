@@ -1,4 +1,11 @@
 //! Tells whether a gateway works on its hosts.
+//!
+//! | file | question |
+//! |---|---|
+//! | `place` | where in a host's switch is the VLAN, and may the host join it? |
+//! | `proof` | do packets really pass that VLAN? |
+//! | `admission` | may an operator add this gateway, or move its root? |
+//! | `binding` | which VLAN did the gateway's name mean when the operator confirmed it? |
 
 mod admission;
 mod binding;
@@ -8,6 +15,7 @@ mod proof;
 use asterism_model::{Gateway, Host, HostId, NetworkId, NetworkState, PrivateNetwork, Shape, Topology};
 
 use crate::{evidence::Evidence, layout::links::Fabric};
+pub use GatewayEnd as End;
 pub use admission::{Admission, check_move, out_of_reach};
 pub use binding::Source;
 pub(crate) use binding::missing_bindings;
@@ -18,18 +26,18 @@ pub(crate) use proof::{Contact, Probes};
 
 /// The root or its standby, as one end of a gateway.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct End {
+pub struct GatewayEnd {
     pub host: HostId,
-    /// `None` if the host does not answer.
+    /// The VLAN on this host, or why the host can't join it. `None` if the host does not answer.
     pub vlan: Option<Result<Vlan, Obstacle>>,
-    /// Whether it has the VLAN with a link, and both patch interfaces.
+    /// Whether the host has the VLAN with a link, and both patch interfaces.
     pub is_ready: bool,
-    /// Whether its uplink sends into the VLAN.
+    /// Whether the host's uplink sends into the VLAN.
     pub is_active: bool,
 }
 
 /// The hosts that should join a network to its VLAN, the root first. `fabric` is that of its tunnels.
-pub fn ends(fabric: &Fabric<'_>, network: &PrivateNetwork, evidence: &Evidence) -> Vec<End> {
+pub fn ends(fabric: &Fabric<'_>, network: &PrivateNetwork, evidence: &Evidence) -> Vec<GatewayEnd> {
     let owner = fabric.network().id;
     let end = |host: &Host| {
         let vlan = network
@@ -41,7 +49,7 @@ pub fn ends(fabric: &Fabric<'_>, network: &PrivateNetwork, evidence: &Evidence) 
         let shown =
             view.and_then(|view| view.picture.vlan_port(owner, network.id)).filter(|_| port.is_some());
         let is_ready = matches!((&vlan, shown), (Some(Ok(vlan)), Some(shown)) if vlan.place == shown.place);
-        End { host: host.id, vlan, is_ready, is_active: view.is_some_and(|view| view.uses_patch()) }
+        GatewayEnd { host: host.id, vlan, is_ready, is_active: view.is_some_and(|view| view.uses_patch()) }
     };
     fabric.gateways().map(end).collect()
 }

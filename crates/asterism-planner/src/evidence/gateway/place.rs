@@ -20,7 +20,7 @@ pub struct Vlan {
     pub mtu: Option<u16>,
     /// Whether it is the untagged, native or access VLAN of a NIC.
     pub is_native: bool,
-    /// Rows alone give none.
+    /// What probes show. It is [`Proof::Missing`] if only the rows were examined.
     pub proof: Proof,
 }
 
@@ -55,6 +55,7 @@ pub enum Obstacle {
     NoQinq,
 }
 
+/// What a host must know to find a gateway's VLAN in its switch.
 pub(crate) fn wanted(state: &NetworkState, network: NetworkId, gateway: &Gateway, host: &Host) -> TargetVlan {
     wanted_in(state.inventory_for(gateway), state, network, gateway, host)
 }

@@ -12,27 +12,29 @@ use crate::{
 
 use super::Obstacle;
 
-/// What packets show about a host that is not known to be at fault. The best comes first.
+/// What probes show about a host's access to the VLAN, if the host is not known to be at fault. The best
+/// comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Proof {
+    /// The host hears another one through the VLAN.
     Proven,
     /// A probe is new, or has just changed.
     Awaited,
-    /// It probes no host that could answer.
+    /// The host probes no other host that could answer.
     Missing,
-    /// It hears no host, and either side may be at fault.
+    /// The host hears no other one, and either side may be at fault.
     Disputed,
 }
 
 /// A probe, as both of its hosts report it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Contact {
-    Heard {
-        since: Tick,
-        is_steady: bool,
-    },
+    /// The probe is up. It is steady unless it has only just returned from a failure.
+    Heard { since: Tick, is_steady: bool },
+    /// Both hosts report that the probe has been down for long enough to count.
     Silent,
-    /// A switch that hangs leaves its last report in the database, so the two must agree.
+    /// The probe is changing, or the two reports differ. A switch that hangs leaves its last report in the
+    /// database, so the two must agree.
     Unclear,
 }
 
@@ -44,17 +46,20 @@ pub struct Probes<'a> {
 }
 
 impl<'a> Probes<'a> {
+    /// What the probes of a host show about its access to the VLAN at `place`.
+    ///
     /// # Errors
     /// The host is at fault.
     pub fn proof(self, host: HostId, place: &VlanPlace) -> Result<Proof, Obstacle> {
-        let is_current = |peer| self.end(host, peer).is_some_and(|end| end.place == *place);
+        let is_current = |peer| self.probe_at(host, peer).is_some_and(|end| end.place == *place);
         let contacts = || self.contacts(host).filter(|(peer, _)| is_current(*peer));
         if contacts().any(|(_, contact)| matches!(contact, Contact::Heard { .. })) {
             return Ok(Proof::Proven);
         }
         let mut is_disputed = false;
         for (peer, _) in contacts().filter(|(_, contact)| *contact == Contact::Silent) {
-            let [own, far] = [self.end(host, peer), self.end(peer, host)].map(|end| end?.suspicion());
+            let [own, far] =
+                [self.probe_at(host, peer), self.probe_at(peer, host)].map(|end| end?.suspicion());
             if self.contacts(peer).any(|(_, it)| it.is_steady()) || own.is_some() && far.is_none() {
                 return Err(Obstacle::Silent { suspicion: own.cloned() });
             }
@@ -84,11 +89,12 @@ impl<'a> Probes<'a> {
         ends.filter_map(move |(peer, _)| Some((peer, self.contact(host, peer)?)))
     }
 
-    /// `None` if the probe says nothing about the VLAN: the peer may be dead, or lacks its rows or its link.
+    /// The probe between two hosts. `None` if it says nothing about the VLAN: the peer may be dead, or lacks
+    /// its rows or its link.
     pub fn contact(self, host: HostId, peer: HostId) -> Option<Contact> {
-        let near = self.end(host, peer)?;
+        let near = self.probe_at(host, peer)?;
         let far = match self.evidence.pictures.contains_key(&peer) {
-            true => self.end(peer, host).filter(|far| far.place.tag == near.place.tag)?,
+            true => self.probe_at(peer, host).filter(|far| far.place.tag == near.place.tag)?,
             false => near.is_up().then_some(near)?,
         };
         let reports = || [near, far].into_iter().filter(|end| end.phase != ProbePhase::Unreported);
@@ -101,7 +107,7 @@ impl<'a> Probes<'a> {
         })
     }
 
-    fn end(self, host: HostId, peer: HostId) -> Option<&'a ProbeEvidence> {
+    fn probe_at(self, host: HostId, peer: HostId) -> Option<&'a ProbeEvidence> {
         let probes = self.evidence.pictures.get(&host)?.probes();
         probes.get(ProbeId { network: self.network, peer }).filter(|end| end.has_link)
     }

@@ -54,7 +54,7 @@ pub fn judge(state: &NetworkState, evidence: &Evidence, timeouts: &HealthTimeout
     Verdicts { hosts, apart, unreachable: judge.unreachable, joined: judge.joined, judge_again }
 }
 
-/// What its peers report about the tunnels to one host.
+/// What the peers of one host report about their tunnels to it.
 #[derive(Debug, Clone, Copy, Default)]
 struct TunnelReports {
     /// Since when the oldest tunnel to a peer has been up.
@@ -63,34 +63,37 @@ struct TunnelReports {
     up: usize,
     /// The number of peers that answer and report the tunnel as down.
     lost: usize,
-    /// Those of `up` and of `lost` that are in the host's own pool.
+    /// How many of the peers in `up` are in the host's own pool.
     up_inside: usize,
+    /// How many of the peers in `lost` are in the host's own pool.
     lost_inside: usize,
-    /// The time of the latest of these losses.
+    /// When the latest of the peers in `lost` has lost its tunnel.
     lost_since: Tick,
-    /// When the carriers of any of these peers last changed.
+    /// When the carriers of any of the peers in `lost` last changed.
     agreeing_since: Option<Tick>,
     /// One of the peers counted in `lost`.
     last_peer: Option<HostId>,
-    /// The latest tunnel that has not been up yet.
+    /// When the latest tunnel that has not been up yet was created.
     pending_since: Option<Tick>,
 }
 
 /// The tunnels between two hosts, combined from the reports of both.
-enum HostPath {
+enum MergedPath {
     Up { since: Tick },
     Lost { since: Tick },
     Pending { since: Tick },
 }
 
-/// One end of a path. Looking up a host costs more than judging the path, so it is done once.
+/// A host with its pool and its evidence. Looking these up costs more than judging a path, so it is done
+/// once.
 #[derive(Clone, Copy)]
-struct PathEnd<'a> {
+struct ResolvedHost<'a> {
     host: HostId,
     pool: Option<PoolId>,
     seen: Option<&'a HostEvidence>,
 }
 
+/// The working state of one call of [`judge`].
 struct Judge<'a> {
     state: &'a NetworkState,
     evidence: &'a Evidence,
@@ -101,7 +104,7 @@ struct Judge<'a> {
     stale: BTreeSet<HostId>,
     unreachable: BTreeSet<PoolId>,
     joined: BTreeSet<PoolLink>,
-    /// Of each pool that has any.
+    /// For each pool with a session: since when its oldest one has been up.
     oldest_sessions: OnceCell<BTreeMap<PoolId, Tick>>,
     /// The lost paths between pools.
     lost_across: Vec<(PoolLink, [HostId; 2], Tick)>,
@@ -129,20 +132,22 @@ impl Judge<'_> {
         self.stale.extend(also_stale);
     }
 
-    /// A host that does not answer has lost all tunnels, and an outdated report proves nothing.
-    fn is_witness(&self, host: HostId) -> bool {
+    /// Whether the host's reports count. A host that does not answer has lost all tunnels, and an outdated
+    /// report proves nothing.
+    fn has_current_report(&self, host: HostId) -> bool {
         self.evidence.answers(host) && !self.stale.contains(&host)
     }
 
-    /// A pool of one host has no roles to keep, so its failure is that of the host.
+    /// Finds the pools in which no host has a current report. A pool of one host is never among them: it has
+    /// no roles to keep, so its failure is that of the host.
     fn find_unreachable(&mut self) {
         let mut pools: BTreeMap<PoolId, (usize, bool)> = BTreeMap::new();
         for host in self.state.hosts().values().filter(|host| host.is_participant()) {
-            let (size, has_witness) = pools.entry(host.pool).or_default();
-            (*size, *has_witness) = (*size + 1, *has_witness || self.is_witness(host.id));
+            let (size, has_report) = pools.entry(host.pool).or_default();
+            (*size, *has_report) = (*size + 1, *has_report || self.has_current_report(host.id));
         }
-        if pools.values().any(|(_, has_witness)| *has_witness) {
-            pools.retain(|_, (size, has_witness)| *size > 1 && !*has_witness);
+        if pools.values().any(|(_, has_report)| *has_report) {
+            pools.retain(|_, (size, has_report)| *size > 1 && !*has_report);
             self.unreachable = pools.into_keys().collect();
         }
     }
@@ -167,6 +172,8 @@ impl Judge<'_> {
         self.reports = all;
     }
 
+    /// The links between pools that have lost all tunnels although hosts at both ends are able, and since
+    /// when.
     fn apart(&self, verdicts: &BTreeMap<HostId, Verdict>) -> BTreeMap<PoolLink, Tick> {
         let mut apart = BTreeMap::new();
         for &(link, ends, since) in self.lost_across.iter().filter(|(link, ..)| !self.joined.contains(link)) {
@@ -180,7 +187,7 @@ impl Judge<'_> {
     /// Merges the reports of both ends for each pair of hosts with a tunnel.
     fn collect_reports(&mut self) {
         for (one, its) in self.evidence.hosts.iter().filter(|(_, its)| its.answers()) {
-            let near_end = PathEnd { host: *one, pool: self.state.pool_of(*one), seen: Some(its) };
+            let near_end = ResolvedHost { host: *one, pool: self.state.pool_of(*one), seen: Some(its) };
             for (other, path) in its.paths.iter() {
                 let seen = self.evidence.hosts.get(other);
                 let far = seen.filter(|far| far.answers());
@@ -189,21 +196,21 @@ impl Judge<'_> {
                     // Already merged from the other end.
                     continue;
                 }
-                let far_end = PathEnd { host: *other, pool: self.state.pool_of(*other), seen };
+                let far_end = ResolvedHost { host: *other, pool: self.state.pool_of(*other), seen };
                 match (far, far_path) {
                     (Some(far), Some(&far_path)) => {
                         let reports = (far.discount(far_path, *path), its.discount(*path, far_path));
-                        if let Some(host_path) = self.merge(reports.0, reports.1) {
-                            self.record(near_end, far_end, &host_path);
-                            self.record(far_end, near_end, &host_path);
+                        if let Some(merged) = self.merge(reports.0, reports.1) {
+                            self.record(near_end, far_end, &merged);
+                            self.record(far_end, near_end, &merged);
                         }
                     }
                     // The other end answers and has no port, so this BFD state follows from our own change.
                     (Some(_), None) => {}
                     // The reporting host may be dead as well: its last report does not count for itself.
                     (None, _) => {
-                        if let Some(host_path) = one_sided(*path) {
-                            self.record(far_end, near_end, &host_path);
+                        if let Some(merged) = one_sided(*path) {
+                            self.record(far_end, near_end, &merged);
                         }
                     }
                 }
@@ -212,54 +219,56 @@ impl Judge<'_> {
     }
 
     /// Combines the reports of two hosts that answer.
-    fn merge(&mut self, one: Path, other: Path) -> Option<HostPath> {
+    fn merge(&mut self, one: Path, other: Path) -> Option<MergedPath> {
         Some(match (one, other) {
             (Path::Down { since }, Path::Down { since: later } | Path::Up { since: later })
-            | (Path::Up { since }, Path::Down { since: later }) => HostPath::Lost { since: since.max(later) },
-            (Path::Down { since }, Path::Pending { .. }) | (Path::Pending { .. }, Path::Down { since }) => {
-                HostPath::Lost { since }
+            | (Path::Up { since }, Path::Down { since: later }) => {
+                MergedPath::Lost { since: since.max(later) }
             }
-            (Path::Up { since }, Path::Up { since: later }) => HostPath::Up { since: since.max(later) },
+            (Path::Down { since }, Path::Pending { .. }) | (Path::Pending { .. }, Path::Down { since }) => {
+                MergedPath::Lost { since }
+            }
+            (Path::Up { since }, Path::Up { since: later }) => MergedPath::Up { since: since.max(later) },
             (Path::Up { since }, Path::Pending { .. }) | (Path::Pending { .. }, Path::Up { since }) => {
-                HostPath::Up { since }
+                MergedPath::Up { since }
             }
             (Path::Pending { since }, Path::Pending { since: later }) => {
                 let since = since.max(later);
                 if self.has_passed(since + self.timeouts.come_up) {
-                    HostPath::Lost { since: since + self.timeouts.come_up }
+                    MergedPath::Lost { since: since + self.timeouts.come_up }
                 } else {
-                    HostPath::Pending { since }
+                    MergedPath::Pending { since }
                 }
             }
         })
     }
 
     /// Records what a path shows about one of its ends. The host at the other end answers.
-    fn record(&mut self, end: PathEnd<'_>, other_end: PathEnd<'_>, host_path: &HostPath) {
+    fn record(&mut self, end: ResolvedHost<'_>, other_end: ResolvedHost<'_>, merged: &MergedPath) {
         let (host, peer) = (end.host, other_end.host);
-        let is_news = match (host_path, end.seen.map(|seen| &seen.session)) {
+        let is_news = match (merged, end.seen.map(|seen| &seen.session)) {
             // A tunnel that was down long before the session ended does not explain the end of the session.
-            (HostPath::Lost { since: lost }, Some(SessionEvidence::Down { since, .. })) => {
+            (MergedPath::Lost { since: lost }, Some(SessionEvidence::Down { since, .. })) => {
                 *lost + self.timeouts.silence >= *since
             }
             (
-                HostPath::Lost { .. },
+                MergedPath::Lost { .. },
                 Some(SessionEvidence::Up { .. } | SessionEvidence::Awaited { .. }) | None,
             )
-            | (HostPath::Up { .. } | HostPath::Pending { .. }, _) => true,
+            | (MergedPath::Up { .. } | MergedPath::Pending { .. }, _) => true,
         };
-        let is_witness = !self.stale.contains(&peer);
+        let has_current_report = !self.stale.contains(&peer);
         let link = end.pool.zip(other_end.pool).and_then(|(one, other)| PoolLink::between(one, other));
         let reports = self.reports.entry(host).or_default();
-        match *host_path {
-            HostPath::Up { since } if is_witness => {
+        match *merged {
+            MergedPath::Up { since } if has_current_report => {
                 self.joined.extend(link);
                 reports.up += 1;
                 reports.up_inside += usize::from(link.is_none());
                 reports.up_since = Some(reports.up_since.map_or(since, |known| known.min(since)));
             }
-            HostPath::Up { .. } => {}
-            HostPath::Lost { since } if is_witness && is_news => {
+            MergedPath::Up { .. } => {}
+            MergedPath::Lost { since } if has_current_report && is_news => {
                 self.lost_across.extend(link.map(|link| (link, [host, peer], since)));
                 reports.lost += 1;
                 reports.lost_inside += usize::from(link.is_none());
@@ -268,8 +277,8 @@ impl Judge<'_> {
                     reports.agreeing_since.max(other_end.seen.and_then(|its| its.agreeing_since));
                 reports.last_peer = Some(peer);
             }
-            HostPath::Lost { .. } => {}
-            HostPath::Pending { since } => reports.pending_since = reports.pending_since.max(Some(since)),
+            MergedPath::Lost { .. } => {}
+            MergedPath::Pending { since } => reports.pending_since = reports.pending_since.max(Some(since)),
         }
     }
 
@@ -280,7 +289,7 @@ impl Judge<'_> {
         } else if seen.answers() && self.stale.contains(&host) {
             self.weigh_stale(seen, reports)
         } else {
-            self.weigh(host, seen, reports)
+            self.weigh_evidence(host, seen, reports)
         };
         let is_unreachable = verdict.has_failed() && !seen.is_down_in_pool && self.is_unreachable(host);
         let verdict = if is_unreachable { Verdict::Unreachable } else { verdict };
@@ -305,7 +314,8 @@ impl Judge<'_> {
         }
     }
 
-    fn weigh(&mut self, host: HostId, seen: &HostEvidence, reports: TunnelReports) -> Verdict {
+    /// Judges a host by its session and by the reports of its peers.
+    fn weigh_evidence(&mut self, host: HostId, seen: &HostEvidence, reports: TunnelReports) -> Verdict {
         let TunnelReports { up_since, lost, lost_since, agreeing_since, last_peer, pending_since, .. } =
             reports;
         let timeouts = *self.timeouts;
@@ -373,6 +383,7 @@ impl Judge<'_> {
         of_pool.or_else(|| oldest.values().min()).copied().unwrap_or_default()
     }
 
+    /// `Dead` from the time `at` on, and `Doubtful` until then.
     fn dead_from(&mut self, at: Tick, why: String) -> Verdict {
         if self.has_passed(at) { Verdict::Dead(why) } else { Verdict::Doubtful(why) }
     }
@@ -406,11 +417,11 @@ fn contradicted(evidence: &Evidence) -> BTreeMap<HostId, Tick> {
     found
 }
 
-/// The other end does not answer.
-fn one_sided(path: Path) -> Option<HostPath> {
+/// What the report of one end proves, if the other end does not answer.
+fn one_sided(path: Path) -> Option<MergedPath> {
     match path {
-        Path::Up { since } => Some(HostPath::Up { since }),
-        Path::Down { since } => Some(HostPath::Lost { since }),
+        Path::Up { since } => Some(MergedPath::Up { since }),
+        Path::Down { since } => Some(MergedPath::Lost { since }),
         // It is unknown whether the other end exists.
         Path::Pending { .. } => None,
     }

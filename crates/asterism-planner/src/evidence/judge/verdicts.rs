@@ -12,13 +12,14 @@ use crate::base::tick::Tick;
 /// What the evidence says of one host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
-    /// May be elected.
+    /// The host may be elected.
     Able { since: Tick },
-    /// Keeps its roles, and is not elected.
+    /// The host keeps its roles, and is not elected.
     Doubtful(String),
-    /// Looks dead, but so does its whole pool. It keeps its roles there, and other pools don't wait for it.
+    /// The host looks dead, but so does its whole pool. It keeps its roles there, and other pools don't wait
+    /// for it.
     Unreachable,
-    /// Is replaced if it is a center.
+    /// The host is replaced if it is a center.
     Dead(String),
 }
 
@@ -27,7 +28,7 @@ impl Verdict {
         matches!(self, Self::Able { .. })
     }
 
-    /// Whether it is dead or unreachable.
+    /// Whether the host is dead or unreachable.
     pub fn has_failed(&self) -> bool {
         matches!(self, Self::Unreachable | Self::Dead(_))
     }
@@ -50,10 +51,11 @@ pub struct Verdicts {
     pub(super) hosts: BTreeMap<HostId, Verdict>,
     /// The pools of several hosts of which none has a current report, while a host of another pool has.
     pub unreachable: BTreeSet<PoolId>,
-    /// The links whose tunnels are all down although hosts at both ends work, and since when.
+    /// The links between pools whose tunnels are all down although hosts at both ends work, and since when.
     pub apart: BTreeMap<PoolLink, Tick>,
-    /// The links with a tunnel that is up.
+    /// The links between pools with a tunnel that is up.
     pub joined: BTreeSet<PoolLink>,
+    /// The next time at which a verdict may change without new evidence.
     pub judge_again: Option<Tick>,
 }
 
@@ -66,7 +68,8 @@ impl Verdicts {
         })
     }
 
-    /// A host without evidence is one that this leader has not tried to reach yet.
+    /// The verdict on one host. A host without evidence is doubtful: this leader has not tried to reach it
+    /// yet.
     pub fn of(&self, host: HostId) -> &Verdict {
         static UNTRIED: std::sync::LazyLock<Verdict> =
             std::sync::LazyLock::new(|| Verdict::Doubtful("not tried yet".into()));

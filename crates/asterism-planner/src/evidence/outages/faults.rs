@@ -15,21 +15,22 @@ use crate::{
     },
 };
 
-/// All tunnels between two hosts.
+/// The state of all tunnels between two hosts, from worst to best.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Link {
+enum LinkState {
     Down,
     /// The tunnels are new, or new to this leader.
-    Coming,
+    ComingUp,
     Up,
 }
 
-/// Each link is listed at both of its ends.
-type Links = BTreeMap<HostId, BTreeMap<HostId, Link>>;
+/// The state of the link from each host to each of its peers. Each link is listed at both of its ends.
+type Links = BTreeMap<HostId, BTreeMap<HostId, LinkState>>;
 
-/// A fault may be neither present nor over, for example in a leader's first seconds.
+/// The faults at one moment. A fault may be neither present nor over, for example in a leader's first
+/// seconds.
 pub(super) struct Faults<'a> {
-    /// With their causes.
+    /// The faults that are present, with their causes.
     pub present: BTreeMap<Fault, String>,
     state: &'a NetworkState,
     evidence: &'a Evidence,
@@ -37,6 +38,7 @@ pub(super) struct Faults<'a> {
     /// The pools that have answered for so long that each of their hosts should.
     returned: BTreeSet<PoolId>,
     links: Links,
+    /// The hosts that working links connect to the main part of their group.
     connected: BTreeSet<HostId>,
 }
 
@@ -60,7 +62,7 @@ impl<'a> Faults<'a> {
             for pool in &verdicts.unreachable {
                 let hosts = || state.hosts_of(*pool).map(|host| host.id);
                 let has_lost =
-                    |host| links.get(&host).is_some_and(|its| its.values().any(|it| *it == Link::Down));
+                    |host| links.get(&host).is_some_and(|its| its.values().any(|it| *it == LinkState::Down));
                 if hosts().any(|host| silence(host).is_some() || has_lost(host)) {
                     let faults = hosts().map(Fault::Unseen).chain([Fault::Unreachable(*pool)]);
                     present.extend(faults.map(|fault| (fault, String::new())));
@@ -69,7 +71,7 @@ impl<'a> Faults<'a> {
         }
         let open = state.history().outages.iter().map(|outage| outage.fault);
         let expected = expected_links(state, &links, &present.keys().copied().chain(open).collect());
-        let may_be_connected = main_parts(evidence, &expected, Link::Coming);
+        let may_be_connected = main_components(evidence, &expected, LinkState::ComingUp);
         for host in evidence.hosts.keys() {
             let has_links = links.contains_key(host);
             if let Verdict::Dead(why) = verdicts.of(*host)
@@ -83,13 +85,13 @@ impl<'a> Faults<'a> {
             }
         }
         for (host, peers) in &links {
-            let down = peers.range(host..).filter(|(_, link)| **link == Link::Down);
+            let down = peers.range(host..).filter(|(_, link)| **link == LinkState::Down);
             present.extend(down.map(|(peer, _)| (Fault::Link(*host, *peer), String::new())));
         }
         let is_old = |session: &SessionEvidence| matches!(*session, SessionEvidence::Up { since } if since + timeouts.silence <= now);
         let returned = evidence.hosts.iter().filter(|(_, seen)| is_old(&seen.session));
         let returned = returned.filter_map(|(host, _)| state.pool_of(*host)).collect();
-        let connected = main_parts(evidence, &expected, Link::Up);
+        let connected = main_components(evidence, &expected, LinkState::Up);
         Self { present, state, evidence, verdicts, returned, connected, links }
     }
 
@@ -117,10 +119,10 @@ impl<'a> Faults<'a> {
                 self.verdicts.joined.contains(&link) || hosts.all(|host| is_unused(host.id))
             }
             Fault::Lost(host) => self.links.get(&host).map_or(is_settled(host), |peers| {
-                self.connected.contains(&host) && peers.values().any(|link| *link == Link::Up)
+                self.connected.contains(&host) && peers.values().any(|link| *link == LinkState::Up)
             }),
             Fault::Link(host, peer) => match self.links.get(&host).and_then(|peers| peers.get(&peer)) {
-                Some(link) => *link == Link::Up,
+                Some(link) => *link == LinkState::Up,
                 None => is_settled(host) && is_settled(peer),
             },
         }
@@ -142,13 +144,14 @@ pub(super) fn causes_of(link: PoolLink) -> [Fault; 3] {
     [one, other, Fault::Apart(link)]
 }
 
-/// The links without those that the faults of pools explain. No host is lost for lack of these.
+/// The links without those whose failure a fault of a pool explains. No host counts as lost for lack of such
+/// a link.
 fn expected_links(state: &NetworkState, links: &Links, faults: &BTreeSet<Fault>) -> Links {
     let is_explained = |link| causes_of(link).iter().any(|cause| faults.contains(cause));
     let mut expected = links.clone();
     for (host, peers) in &mut expected {
         peers.retain(|peer, link| {
-            *link == Link::Up || !state.pool_link(*host, *peer).is_some_and(is_explained)
+            *link == LinkState::Up || !state.pool_link(*host, *peer).is_some_and(is_explained)
         });
     }
     expected
@@ -163,9 +166,9 @@ fn links(evidence: &Evidence, timeouts: &HealthTimeouts, now: Tick) -> Links {
             let link = match its_own.map_or(*path, |own| far.discount(*own, *path)) {
                 // The leader has yet to create the other end, or to remove this one.
                 _ if far.answers() && !far.paths.contains_key(host) => continue,
-                Path::Up { .. } => Link::Up,
-                Path::Pending { since } if now < since + timeouts.come_up => Link::Coming,
-                Path::Pending { .. } | Path::Down { .. } => Link::Down,
+                Path::Up { .. } => LinkState::Up,
+                Path::Pending { since } if now < since + timeouts.come_up => LinkState::ComingUp,
+                Path::Pending { .. } | Path::Down { .. } => LinkState::Down,
             };
             for (near, far) in [(host, peer), (peer, host)] {
                 let worst = links.entry(*near).or_default().entry(*far).or_insert(link);
@@ -176,19 +179,30 @@ fn links(evidence: &Evidence, timeouts: &HealthTimeouts, now: Tick) -> Links {
     links
 }
 
-/// Of each group of hosts that should be connected, the largest part that links of this state or a better one
-/// connect.
-fn main_parts(evidence: &Evidence, links: &Links, least: Link) -> BTreeSet<HostId> {
-    let weight = |part: &Vec<HostId>| {
-        (part.len(), part.iter().filter(|host| evidence.answers(**host)).count(), Reverse(part[0]))
+/// Decides which component of a split group is the main one: the greatest. All hosts outside it count as
+/// lost, so it is the largest, then the one that the leader reaches best. The lowest id breaks ties.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ComponentWeight {
+    hosts: usize,
+    answering_hosts: usize,
+    lowest_host: Reverse<HostId>,
+}
+
+/// The hosts that are not cut off. Of each group of hosts that should be connected, these are the largest
+/// component that links in the state `least` or a better one connect.
+fn main_components(evidence: &Evidence, links: &Links, least: LinkState) -> BTreeSet<HostId> {
+    let weight = |part: &Vec<HostId>| ComponentWeight {
+        hosts: part.len(),
+        answering_hosts: part.iter().filter(|host| evidence.answers(**host)).count(),
+        lowest_host: Reverse(part[0]),
     };
-    let groups = parts(links, links.keys().copied().collect(), Link::Down).into_iter();
-    let largest = |group| parts(links, BTreeSet::from_iter(group), least).into_iter().max_by_key(weight);
+    let groups = components(links, links.keys().copied().collect(), LinkState::Down).into_iter();
+    let largest = |group| components(links, BTreeSet::from_iter(group), least).into_iter().max_by_key(weight);
     groups.filter_map(largest).flatten().collect()
 }
 
 /// The connected components. Each begins with its lowest host.
-fn parts(links: &Links, mut left: BTreeSet<HostId>, least: Link) -> Vec<Vec<HostId>> {
+fn components(links: &Links, mut left: BTreeSet<HostId>, least: LinkState) -> Vec<Vec<HostId>> {
     let mut parts = Vec::new();
     while let Some(first) = left.pop_first() {
         let (mut part, mut next) = (Vec::new(), vec![first]);

@@ -20,9 +20,11 @@ use crate::{
 };
 use faults::{Faults, causes_of, may_have_faults};
 
-/// While this many outages last, further links are not recorded. A split mesh can have far more.
-const MAX_LINKS: usize = 200;
+/// While this many outages are open, those of further links between hosts are not recorded. A split mesh can
+/// have far more, and each would be an entry in the replicated state.
+const MAX_OUTAGES_FOR_LINKS: usize = 200;
 
+/// What the history should record about one fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OutageChange {
     Began {
@@ -32,22 +34,22 @@ pub enum OutageChange {
     Ended {
         at: Tick,
     },
-    /// Its host or pool was removed from the cluster, which has its own event.
+    /// The fault's host or pool was removed from the cluster, which has its own event.
     Dropped,
 }
 
 /// Follows the faults during one leadership.
 #[derive(Debug, Default)]
 pub struct OutageTracker {
-    /// Since when a fault is present and not recorded.
+    /// The faults that are present and not recorded yet, and since when.
     beginning: BTreeMap<Fault, Tick>,
-    /// Since when a recorded fault is over.
+    /// The recorded faults that are over, and since when.
     ending: BTreeMap<Fault, Tick>,
     flaps: BTreeMap<Fault, FlapDamping>,
 }
 
 impl OutageTracker {
-    /// Returns each change until the state has recorded it.
+    /// The outages that have begun or ended. Each call repeats a change until the state has recorded it.
     pub fn update(
         &mut self,
         state: &NetworkState,
@@ -65,12 +67,16 @@ impl OutageTracker {
             self.flaps.entry(*recorded).or_default().add(*since, now);
         }
         self.flaps.retain(|fault, _| exists(fault));
-        time(&mut self.beginning, present.filter(is_news).copied().filter(exists), now);
-        time(&mut self.ending, open.iter().copied().filter(|it| exists(it) && faults.is_over(*it)), now);
+        update_timers(&mut self.beginning, present.filter(is_news).copied().filter(exists), now);
+        update_timers(
+            &mut self.ending,
+            open.iter().copied().filter(|it| exists(it) && faults.is_over(*it)),
+            now,
+        );
 
         let mut changes = Vec::new();
         for (fault, at) in self.beginning.iter().filter(|(_, at)| **at + timing::OUTAGE_SHORTEST <= now) {
-            if !matches!(fault, Fault::Link(..)) || open.len() + changes.len() < MAX_LINKS {
+            if !matches!(fault, Fault::Link(..)) || open.len() + changes.len() < MAX_OUTAGES_FOR_LINKS {
                 changes.push((*fault, OutageChange::Began { at: *at, cause: faults.present[fault].clone() }));
             }
         }
@@ -90,7 +96,7 @@ impl OutageTracker {
     }
 }
 
-/// Whether its hosts and pools are still in the cluster.
+/// Whether the hosts and pools of a fault are still in the cluster.
 fn exists(state: &NetworkState, fault: Fault) -> bool {
     let (has_host, has_pool) = (|id| state.hosts().contains_key(&id), |id| state.pools().contains_key(&id));
     match fault {
@@ -117,6 +123,6 @@ fn causes(state: &NetworkState, fault: Fault) -> Vec<Fault> {
 }
 
 /// Keeps or starts the timers of these faults, and drops all others.
-fn time(timers: &mut BTreeMap<Fault, Tick>, faults: impl Iterator<Item = Fault>, now: Tick) {
+fn update_timers(timers: &mut BTreeMap<Fault, Tick>, faults: impl Iterator<Item = Fault>, now: Tick) {
     *timers = faults.map(|fault| (fault, timers.get(&fault).copied().unwrap_or(now))).collect();
 }

@@ -12,9 +12,9 @@ use super::{Admission, Obstacle, place::tag_in};
 /// Where a requested gateway comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Source {
-    /// It asks for this gateway now.
+    /// A command, which asks for this gateway explicitly and so confirms its VLAN.
     Command,
-    /// It also repeats what should stay, so only a difference confirms anything.
+    /// A configuration file. It also repeats what should stay, so only a difference confirms anything.
     File,
 }
 
@@ -40,10 +40,11 @@ impl Source {
 }
 
 impl Admission<'_> {
-    /// Records in a request what it confirms. For an XCP-ng pool, it needs the bridge and the inventory.
+    /// Records in a requested gateway the VLAN that its name means at this moment. For an XCP-ng pool, this
+    /// needs the bridge's name and the pool's inventory.
     ///
     /// # Errors
-    /// Its name means no VLAN, several, or another one than the request expects.
+    /// The gateway's name means no VLAN, several, or another one than the request expects.
     pub fn confirm(&self, asked: &mut Gateway, stored: Option<&Gateway>) -> Result<(), String> {
         let is_exact = asked.vlan.is_some() && self.inventory(asked).is_none();
         if self.state.level() < FeatureLevel::BOUND_GATEWAYS {
@@ -85,11 +86,11 @@ impl Admission<'_> {
     }
 }
 
-type Rows<'a, 'b> = &'a dyn Fn(HostId) -> Option<&'b ObservedHost>;
+type RowsOfHost<'a, 'b> = &'a dyn Fn(HostId) -> Option<&'b ObservedHost>;
 
 /// Binds the gateways that are stored by name only: those of older versions, and those that no host showed
 /// when they were added. One whose VLAN is missing or ambiguous gets none.
-pub(crate) fn missing_bindings(state: &NetworkState, rows: Rows<'_, '_>) -> Vec<Operation> {
+pub(crate) fn missing_bindings(state: &NetworkState, rows: RowsOfHost<'_, '_>) -> Vec<Operation> {
     if state.level() < FeatureLevel::BOUND_GATEWAYS {
         return Vec::new();
     }
@@ -107,12 +108,13 @@ fn is_xapi(state: &NetworkState, gateway: &Gateway) -> bool {
     state.pool_named(&gateway.pool).and_then(Pool::xapi).is_some()
 }
 
-/// `None` if that is unknown. An XCP-ng pool knows it, while its hosts lack the bridges of unused VLANs.
+/// The VLAN that a gateway's name means at this moment; `None` if that is unknown. For an XCP-ng pool the
+/// inventory decides, since its hosts lack the bridges of unused VLANs.
 fn meaning(
     state: &NetworkState,
     inventory: Option<&PoolInventory>,
     gateway: &Gateway,
-    rows: Rows<'_, '_>,
+    rows: RowsOfHost<'_, '_>,
 ) -> Result<Option<ConfirmedVlan>, String> {
     let bridge = &gateway.bridge;
     let (tags, uuid, label): (BTreeSet<u16>, _, _) = match inventory.filter(|it| it.has_networks()) {

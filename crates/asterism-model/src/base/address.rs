@@ -42,12 +42,12 @@ pub struct AddressError {
 }
 
 /// The valid form of an address, for error messages.
-const HOST_PORT: &str = "HOST:PORT, for example 10.0.0.1:7400, node1.example:7400 or [fd00::1]:7400";
+const EXPECTED_HOST_PORT: &str = "HOST:PORT, for example 10.0.0.1:7400, node1.example:7400 or [fd00::1]:7400";
 
 /// The longest DNS name, in bytes (RFC 1035 §2.3.4).
-const MAX_NAME: usize = 253;
+const MAX_DNS_NAME_BYTES: usize = 253;
 /// The longest part of a DNS name between two dots, in bytes (RFC 1035 §2.3.4).
-const MAX_LABEL: usize = 63;
+const MAX_DNS_LABEL_BYTES: usize = 63;
 
 impl FromStr for Machine {
     type Err = MachineError;
@@ -80,14 +80,14 @@ impl fmt::Display for Machine {
 
 fn is_name(text: &str) -> bool {
     let is_label = |label: &str| {
-        (1..=MAX_LABEL).contains(&label.len())
+        (1..=MAX_DNS_LABEL_BYTES).contains(&label.len())
             && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
             && !label.starts_with('-')
             && !label.ends_with('-')
     };
     // A name of only digits and dots is an invalid IPv4 address.
     let is_numeric = text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
-    text.len() <= MAX_NAME && !is_numeric && text.split('.').all(is_label)
+    text.len() <= MAX_DNS_NAME_BYTES && !is_numeric && text.split('.').all(is_label)
 }
 
 /// The default port of a controller.
@@ -166,29 +166,30 @@ impl FromStr for HostPort {
             Err(AddressError { text: text.to_owned(), problem, expected })
         };
         if text.contains("://") {
-            return refuse("has a scheme", HOST_PORT);
+            return refuse("has a scheme", EXPECTED_HOST_PORT);
         }
         let Some((host, port)) = text.rsplit_once(':').filter(|(host, _)| !host.is_empty()) else {
-            return refuse("is not HOST:PORT", HOST_PORT);
+            return refuse("is not HOST:PORT", EXPECTED_HOST_PORT);
         };
         if host.parse::<Ipv6Addr>().is_ok() {
             return refuse("lacks brackets around the IPv6 address", &format!("[{host}]:{port}"));
         }
         // An address in brackets without a port.
         if host.starts_with('[') && !host.ends_with(']') {
-            return refuse("is not HOST:PORT", HOST_PORT);
+            return refuse("is not HOST:PORT", EXPECTED_HOST_PORT);
         }
         let Ok(host) = host.parse::<Machine>() else {
             return refuse(
                 &format!("has an invalid host: `{host}` is neither an IP address nor a DNS name"),
-                HOST_PORT,
+                EXPECTED_HOST_PORT,
             );
         };
         match port_of(port) {
             Some(port) => Ok(Self { text: text.to_owned(), host, port }),
-            None => {
-                refuse(&format!("has an invalid port: `{port}` is not in the range 1 to 65535"), HOST_PORT)
-            }
+            None => refuse(
+                &format!("has an invalid port: `{port}` is not in the range 1 to 65535"),
+                EXPECTED_HOST_PORT,
+            ),
         }
     }
 }

@@ -35,7 +35,7 @@ pub enum OvsdbEndpoint {
 pub struct EndpointError(String);
 
 /// The longest path of a Unix socket on Linux, in bytes and without the final NUL (unix(7)).
-const MAX_PATH: usize = 107;
+const MAX_SOCKET_PATH_BYTES: usize = 107;
 
 impl OvsdbEndpoint {
     /// A key that identifies the server, as its socket address or its path. The key is equal for plain TCP,
@@ -62,7 +62,9 @@ impl OvsdbEndpoint {
             Self::Tcp(address) | Self::Ssl(address) => {
                 address.port() != 0 && !address.ip().is_unspecified() && !address.ip().is_multicast()
             }
-            Self::Unix(path) => path.starts_with('/') && path.len() <= MAX_PATH && !path.contains('\0'),
+            Self::Unix(path) => {
+                path.starts_with('/') && path.len() <= MAX_SOCKET_PATH_BYTES && !path.contains('\0')
+            }
         }
     }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::id::{HostId, PoolId};
 
 /// The longest name, in bytes. A DNS label has the same limit, so a host's name fits anywhere.
-const MAX_LEN: usize = 63;
+const MAX_NAME_BYTES: usize = 63;
 
 /// A text that cannot be a name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -82,7 +82,7 @@ impl Name {
     pub fn numbered(&self, number: u32) -> Self {
         let end = format!("-{number}");
         // Names are ASCII, and can be cut anywhere.
-        let kept = self.0.len().min(MAX_LEN - end.len());
+        let kept = self.0.len().min(MAX_NAME_BYTES - end.len());
         Self(format!("{}{end}", &self.0[..kept]))
     }
 }
@@ -103,7 +103,7 @@ impl From<PoolId> for Name {
 }
 
 fn is_valid(text: &str) -> bool {
-    text.len() <= MAX_LEN
+    text.len() <= MAX_NAME_BYTES
         && text.bytes().next().is_some_and(|first| first.is_ascii_alphanumeric())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
 }

@@ -7,7 +7,7 @@ use std::{fmt, str::FromStr};
 pub struct OvsVersion(pub u32, pub u32);
 
 /// The limitations of old versions of Open vSwitch, each with the first version that does not have it.
-const USED: [(OvsVersion, &str); 4] = [
+const LIMITATIONS: [(OvsVersion, &str); 4] = [
     // `Port.protected`. A change of this column also makes a switch forget the addresses learned on the port.
     (
         OvsVersion(2, 7),
@@ -33,7 +33,7 @@ impl OvsVersion {
     /// The limitations of this version, as text for operators; `None` if it is supported.
     pub fn shortcomings(self) -> Option<String> {
         let missing: Vec<&str> =
-            USED.into_iter().filter(|(since, _)| self < *since).map(|(_, what)| what).collect();
+            LIMITATIONS.into_iter().filter(|(since, _)| self < *since).map(|(_, what)| what).collect();
         (!missing.is_empty()).then(|| format!("older than {}: {}", Self::OLDEST, missing.join("; ")))
     }
 }

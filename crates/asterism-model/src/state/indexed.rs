@@ -41,12 +41,12 @@ impl InPools for PrivateNetwork {
 /// An address of a host: that of its OVSDB server, or of a transport. Two hosts can only conflict if they
 /// have such an address in common.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Address {
+pub(crate) enum HostAddress {
     Server { socket: Option<SocketAddr>, path: String },
     Transport(IpAddr),
 }
 
-impl Address {
+impl HostAddress {
     pub(crate) fn of_server(endpoint: &OvsdbEndpoint) -> Self {
         let (socket, path) = endpoint.server();
         Self::Server { socket, path: path.into() }
@@ -67,11 +67,11 @@ impl Address {
 #[serde(transparent)]
 pub(crate) struct Indexed<Id: Ord, Record> {
     records: BTreeMap<Id, Record>,
-    #[serde(skip, default = "Index::unbuilt")]
-    by_pool: Index<PoolId, Id>,
+    #[serde(skip, default = "LazyIndex::unbuilt")]
+    by_pool: LazyIndex<PoolId, Id>,
     /// Only hosts have addresses.
-    #[serde(skip, default = "Index::unbuilt")]
-    by_address: Index<Address, Id>,
+    #[serde(skip, default = "LazyIndex::unbuilt")]
+    by_address: LazyIndex<HostAddress, Id>,
 }
 
 impl<Id: Ord + Copy, Record: InPools> Indexed<Id, Record> {
@@ -86,10 +86,10 @@ impl Indexed<HostId, Host> {
     /// The hosts that have any of these addresses, ordered by id.
     pub(crate) fn with_address(
         &self,
-        addresses: impl IntoIterator<Item = Address>,
+        addresses: impl IntoIterator<Item = HostAddress>,
     ) -> impl Iterator<Item = &Host> {
         let entries =
-            || self.records.iter().flat_map(|(id, host)| Address::of_host(host).map(|it| (it, *id)));
+            || self.records.iter().flat_map(|(id, host)| HostAddress::of_host(host).map(|it| (it, *id)));
         let ids = addresses.into_iter().flat_map(|address| self.by_address.find(address, entries()));
         BTreeSet::from_iter(ids).into_iter().map(|id| &self.records[&id])
     }
@@ -99,10 +99,10 @@ impl Indexed<HostId, Host> {
     pub(crate) fn insert(&mut self, id: HostId, host: Host) {
         if let Some(old) = self.records.get(&id) {
             self.by_pool.remove(old.pool, id);
-            Address::of_host(old).for_each(|address| self.by_address.remove(address, id));
+            HostAddress::of_host(old).for_each(|address| self.by_address.remove(address, id));
         }
         self.by_pool.insert(host.pool, id);
-        Address::of_host(&host).for_each(|address| self.by_address.insert(address, id));
+        HostAddress::of_host(&host).for_each(|address| self.by_address.insert(address, id));
         self.records.insert(id, host);
     }
 }
@@ -110,9 +110,9 @@ impl Indexed<HostId, Host> {
 /// A sorted list of keys and ids. The list is built on first use, and dropped when the records are borrowed
 /// mutably.
 #[derive(Clone)]
-struct Index<Key, Id>(OnceLock<Vec<(Key, Id)>>);
+struct LazyIndex<Key, Id>(OnceLock<Vec<(Key, Id)>>);
 
-impl<Key: Ord + Clone, Id: Ord> Index<Key, Id> {
+impl<Key: Ord + Clone, Id: Ord> LazyIndex<Key, Id> {
     fn unbuilt() -> Self {
         Self(OnceLock::new())
     }
@@ -156,15 +156,15 @@ impl<Id: Ord, Record> Deref for Indexed<Id, Record> {
 
 impl<Id: Ord, Record> DerefMut for Indexed<Id, Record> {
     fn deref_mut(&mut self) -> &mut Self::Target {
-        self.by_pool = Index::unbuilt();
-        self.by_address = Index::unbuilt();
+        self.by_pool = LazyIndex::unbuilt();
+        self.by_address = LazyIndex::unbuilt();
         &mut self.records
     }
 }
 
 impl<Id: Ord, Record> Default for Indexed<Id, Record> {
     fn default() -> Self {
-        Self { records: BTreeMap::new(), by_pool: Index::unbuilt(), by_address: Index::unbuilt() }
+        Self { records: BTreeMap::new(), by_pool: LazyIndex::unbuilt(), by_address: LazyIndex::unbuilt() }
     }
 }
 

@@ -17,7 +17,7 @@ impl NetworkState {
         self.check_names(&mut found);
         self.check_references(&mut found);
         self.check_topologies(&mut found);
-        if !self.is_grouped() {
+        if !self.trunks_match_networks() {
             found.push("a trunk does not match its networks".into());
         }
         if self.events.len() > MAX_EVENTS

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Applied;
+use super::ApplyResult;
 use crate::{
     base::{
         id::{NetworkId, PoolId},
@@ -30,10 +30,10 @@ use crate::{
 };
 
 /// The longest name of a bridge: that of a Linux device, without the final NUL.
-const MAX_BRIDGE: usize = 15;
+const MAX_BRIDGE_NAME_BYTES: usize = 15;
 
 impl NetworkState {
-    pub(super) fn adopt_networks(&mut self, networks: &[AdoptionSpec]) -> Applied {
+    pub(super) fn adopt_networks(&mut self, networks: &[AdoptionSpec]) -> ApplyResult {
         let mut next = self.clone();
         for spec in networks {
             next.adopt_network(spec)?;
@@ -98,7 +98,7 @@ impl NetworkState {
             ..Topology::empty(spec.vni, spec.shape)
         };
         self.topologies.insert(id, topology.clone());
-        self.record(EventKind::NetworkAdopted { network: spec.name.clone() });
+        self.record_event(EventKind::NetworkAdopted { network: spec.name.clone() });
         self.record_elections(id, None, &topology);
         Ok(())
     }
@@ -111,7 +111,9 @@ impl NetworkState {
             return Err(Refusal::PoolIsStatic { pool: pool.clone() });
         }
         let bridge = &found.bridge;
-        if !(1..=MAX_BRIDGE).contains(&bridge.len()) || !bridge.bytes().all(|it| it.is_ascii_alphanumeric()) {
+        if !(1..=MAX_BRIDGE_NAME_BYTES).contains(&bridge.len())
+            || !bridge.bytes().all(|it| it.is_ascii_alphanumeric())
+        {
             return Err(Refusal::BridgeInvalid { pool: pool.clone(), bridge: bridge.clone() });
         }
         let mut networks = self.networks.values();
@@ -141,7 +143,7 @@ impl NetworkState {
         Ok(stars)
     }
 
-    pub(super) fn release_network(&mut self, name: &Name) -> Applied {
+    pub(super) fn release_network(&mut self, name: &Name) -> ApplyResult {
         let network = self.find_network(name)?;
         let Some(adoption) = network.adoption else {
             return Err(Refusal::NetworkNotAdopted { network: name.clone() });
@@ -172,23 +174,23 @@ impl NetworkState {
         }
         let mut network = network.clone();
         network.adoption = Some(Adoption { is_releasing: true, ..adoption });
-        network.revision = self.bump();
+        network.revision = self.raise_revision();
         self.networks.insert(network.id, network);
-        self.record(EventKind::NetworkReleasing { network: name.clone() });
+        self.record_event(EventKind::NetworkReleasing { network: name.clone() });
         Ok(Effect::Done)
     }
 
     /// Deletes a released network from the state, once the leader has seen that Asterism's keys are gone.
-    pub(super) fn forget_network(&mut self, id: NetworkId, epoch: u64) -> Applied {
+    pub(super) fn forget_network(&mut self, id: NetworkId, epoch: u64) -> ApplyResult {
         self.require_epoch(epoch)?;
         let Some(network) = self.networks.get(&id).filter(|network| network.is_releasing()) else {
             return Ok(Effect::Done);
         };
         let name = network.name.clone();
-        self.bump();
+        self.raise_revision();
         self.networks.remove(&id);
         self.topologies.remove(&id);
-        self.record(EventKind::NetworkReleased { network: name });
+        self.record_event(EventKind::NetworkReleased { network: name });
         Ok(Effect::Done)
     }
 }

@@ -5,13 +5,13 @@ use std::{
     sync::Arc,
 };
 
-use super::Applied;
+use super::ApplyResult;
 use crate::state::{
     NetworkState, Timestamp,
     records::{
         alarms::{AlarmReport, Alarms, Delivery, Silence, SilenceChange, Webhook, WebhookChange},
         event::{EventKind, MAX_EVENTS},
-        history::{MAX_BYTES, Recorded},
+        history::{MAX_OBSERVATION_BYTES, Recorded},
     },
     requests::{command::Effect, refusal::Refusal},
 };
@@ -23,10 +23,10 @@ const MAX_WEBHOOKS: usize = 8;
 const MAX_SILENCES: usize = 200;
 /// The shares of a full list of events, as the field that groups the events and a divisor. One alarm may keep
 /// a twentieth of the events, and one kind of alarm a half. The first entry that is exceeded decides.
-const SHARES: [(&str, usize); 2] = [("id", 20), ("alarm", 2)];
+const EVENT_SHARES: [(&str, usize); 2] = [("id", 20), ("alarm", 2)];
 
 impl NetworkState {
-    pub(super) fn record_alarms(&mut self, report: &AlarmReport) -> Applied {
+    pub(super) fn record_alarms(&mut self, report: &AlarmReport) -> ApplyResult {
         self.require_epoch(report.epoch)?;
         if self.alarms.reports.checked_add(1) != Some(report.number) {
             return Ok(Effect::Done);
@@ -49,7 +49,7 @@ impl NetworkState {
             events.push_back(Arc::new(Recorded { sequence: self.last_event, at: self.clock, observation }));
         }
         let mut bytes: usize = events.iter().map(|it| it.observation.bytes()).sum();
-        while events.len() > MAX_EVENTS || bytes > MAX_BYTES {
+        while events.len() > MAX_EVENTS || bytes > MAX_OBSERVATION_BYTES {
             let Some(discarded) = events.remove(next_to_discard(events)) else { break };
             bytes -= discarded.observation.bytes();
             for webhook in self.webhooks.values_mut().filter(|it| it.awaits(&discarded)) {
@@ -61,7 +61,7 @@ impl NetworkState {
 
     /// Starts, renews or ends a silence. An alarm that has just ended gets no silence. An ended silence is
     /// only marked here: the leader removes it, and then reports its alarm again.
-    pub(super) fn silence_alarm(&mut self, change: &SilenceChange) -> Applied {
+    pub(super) fn silence_alarm(&mut self, change: &SilenceChange) -> ApplyResult {
         let SilenceChange { alarm, until, reason } = change.clone();
         let Alarms { open, silences, .. } = &mut *self.alarms;
         if let Some((until, accepted)) = until.zip(open.get(&alarm).cloned()) {
@@ -69,17 +69,17 @@ impl NetworkState {
                 return Err(Refusal::TooMany { what: "silences".into(), limit: MAX_SILENCES });
             }
             silences.insert(alarm.clone(), Silence { until, reason: reason.clone(), accepted });
-            self.record(EventKind::AlarmSilenced { id: alarm, until, reason });
+            self.record_event(EventKind::AlarmSilenced { id: alarm, until, reason });
         } else if let Some(silence) = silences.get_mut(&alarm).filter(|_| until.is_none()) {
             silence.until = Timestamp(0);
-            self.record(EventKind::AlarmUnsilenced { id: alarm });
+            self.record_event(EventKind::AlarmUnsilenced { id: alarm });
         }
         Ok(Effect::Done)
     }
 
     /// Adds, changes or removes a webhook. A new webhook gets only later events. A webhook with a new URL
     /// keeps its queue.
-    pub(super) fn change_webhook(&mut self, WebhookChange { name, receiver }: &WebhookChange) -> Applied {
+    pub(super) fn change_webhook(&mut self, WebhookChange { name, receiver }: &WebhookChange) -> ApplyResult {
         let known = self.webhooks.get(name);
         if known.map(|it| &it.receiver) == receiver.as_ref() {
             return Ok(Effect::Done);
@@ -95,15 +95,15 @@ impl NetworkState {
         }
         if let Some(receiver) = receiver.clone() {
             self.webhooks.insert(name.clone(), Webhook { receiver, delivered, missed, error: None });
-            self.record(EventKind::WebhookSet { webhook: name.clone() });
+            self.record_event(EventKind::WebhookSet { webhook: name.clone() });
         } else {
             self.webhooks.remove(name);
-            self.record(EventKind::WebhookRemoved { webhook: name.clone() });
+            self.record_event(EventKind::WebhookRemoved { webhook: name.clone() });
         }
         Ok(Effect::Done)
     }
 
-    pub(super) fn record_delivery(&mut self, delivery: &Delivery) -> Applied {
+    pub(super) fn record_delivery(&mut self, delivery: &Delivery) -> ApplyResult {
         self.require_epoch(delivery.epoch)?;
         if let Some(webhook) = self.webhooks.get_mut(&delivery.webhook)
             && webhook.delivered < delivery.through
@@ -121,7 +121,7 @@ impl NetworkState {
 /// The index of the event to drop from a full list: the oldest of those that exceed their share, or else the
 /// oldest of all. Flapping alarms thus displace only their own events.
 fn next_to_discard(events: &VecDeque<Arc<Recorded>>) -> usize {
-    let beyond_share = SHARES.into_iter().find_map(|(field, share)| {
+    let beyond_share = EVENT_SHARES.into_iter().find_map(|(field, share)| {
         let mut values = events.iter().map(|it| it.observation.fields.get(field));
         let mut counts: BTreeMap<_, usize> = BTreeMap::new();
         values.clone().for_each(|value| *counts.entry(value).or_default() += 1);

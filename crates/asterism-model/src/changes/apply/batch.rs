@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Applied;
+use super::ApplyResult;
 use crate::{
     base::name::Name,
     state::{
@@ -23,13 +23,13 @@ use crate::{
 
 /// The hosts and networks that were taken out of the state until their step updates them.
 #[derive(Default)]
-struct Detached {
+struct DetachedRecords {
     hosts: BTreeMap<HostRef, Host>,
     networks: BTreeMap<Name, PrivateNetwork>,
 }
 
 impl NetworkState {
-    pub(super) fn apply_batch(&mut self, batch: &Batch) -> Applied {
+    pub(super) fn apply_batch(&mut self, batch: &Batch) -> ApplyResult {
         self.check_preconditions(&batch.preconditions)?;
         *self = self.after_batch(batch)?;
         Ok(Effect::Done)
@@ -55,13 +55,13 @@ impl NetworkState {
                 next.restore_ids(identity, effect).map_err(|it| it.of(resource))?;
             }
         }
-        next.regroup(last_known);
+        next.regroup_trunks(last_known);
         Ok(next)
     }
 
     /// Takes the hosts and networks that the steps will update out of the state.
-    fn detach_updated(&mut self, steps: &[Step]) -> Detached {
-        let mut detached = Detached::default();
+    fn detach_updated(&mut self, steps: &[Step]) -> DetachedRecords {
+        let mut detached = DetachedRecords::default();
         for Step { operation, .. } in steps {
             if let Operation::UpdateHost { host, .. } = operation
                 && let Some(id) = self.host_named(host).map(|found| found.id)
@@ -77,7 +77,12 @@ impl NetworkState {
     }
 
     /// Applies one operation of a batch. If it updates a detached host or network, that record returns first.
-    fn apply_step(&mut self, operation: &Operation, detached: &mut Detached, before: &Self) -> Applied {
+    fn apply_step(
+        &mut self,
+        operation: &Operation,
+        detached: &mut DetachedRecords,
+        before: &Self,
+    ) -> ApplyResult {
         if let Operation::UpdateHost { host, .. } = operation {
             self.hosts.extend(detached.hosts.remove(host).map(|host| (host.id, host)));
             self.dispatch(operation)
@@ -93,7 +98,7 @@ impl NetworkState {
     }
 
     /// Refuses a network that prefers a host which was removed while the network was detached.
-    fn check_preferred_hosts(&self, network: &Name, before: &Self) -> Applied {
+    fn check_preferred_hosts(&self, network: &Name, before: &Self) -> ApplyResult {
         let mut preferred = self.find_network(network)?.pools.values().filter_map(|pool| pool.preferred_host);
         let removed = preferred.find(|host| !self.hosts.get(host).is_some_and(Host::is_participant));
         let Some(host) = removed.and_then(|host| before.hosts.get(&host)) else { return Ok(Effect::Done) };

@@ -1,6 +1,6 @@
 //! Changes a network's firewall, and records its members.
 
-use super::Applied;
+use super::ApplyResult;
 use crate::{
     base::id::{HostId, NetworkId},
     state::{
@@ -13,8 +13,8 @@ use crate::{
 };
 
 impl NetworkState {
-    pub(super) fn change_firewall(&mut self, change: &FirewallChange) -> Applied {
-        let mut network = self.find_held_network(&change.network)?.clone();
+    pub(super) fn change_firewall(&mut self, change: &FirewallChange) -> ApplyResult {
+        let mut network = self.find_active_network(&change.network)?.clone();
         let before = network.policy().map(|policy| &**policy);
         let after = change
             .applied_to(before)
@@ -22,8 +22,8 @@ impl NetworkState {
         if after.as_ref() != before {
             let firewall = network.firewall.take().unwrap_or_default();
             network.firewall = after.map(|policy| firewall.with_policy(policy));
-            network.revision = self.bump();
-            self.record(EventKind::NetworkUpdated { network: network.name.clone() });
+            network.revision = self.raise_revision();
+            self.record_event(EventKind::NetworkUpdated { network: network.name.clone() });
             self.networks.insert(network.id, network);
         }
         Ok(Effect::Done)
@@ -31,7 +31,7 @@ impl NetworkState {
 
     /// Records which VM has each MAC address. The revision stays, since no plan and no row depends on
     /// members.
-    pub(super) fn record_members(&mut self, report: &MemberReport) -> Applied {
+    pub(super) fn record_members(&mut self, report: &MemberReport) -> ApplyResult {
         self.require_epoch(report.epoch)?;
         let mut moves = Vec::new();
         for (id, changes) in &report.networks {
@@ -52,16 +52,16 @@ impl NetworkState {
             }
         }
         if self.level >= FeatureLevel::FIREWALL_EVENTS {
-            moves.into_iter().for_each(|event| self.record(event));
+            moves.into_iter().for_each(|event| self.record_event(event));
         }
         Ok(Effect::Done)
     }
 
-    pub(super) fn record_lost_rules(&mut self, epoch: u64, network: NetworkId, host: HostId) -> Applied {
+    pub(super) fn record_lost_rules(&mut self, epoch: u64, network: NetworkId, host: HostId) -> ApplyResult {
         self.require_epoch(epoch)?;
         if let (Some(network), Some(host)) = (self.networks.get(&network), self.hosts.get(&host)) {
             let pool = self.pool_name(host.pool);
-            self.record(EventKind::FirewallRulesLost {
+            self.record_event(EventKind::FirewallRulesLost {
                 network: network.name.clone(),
                 pool,
                 host: host.name.clone(),

@@ -1,6 +1,6 @@
 //! Checks a network's gateway, as far as the state can tell. The leader checks what only hosts show.
 
-use super::Applied;
+use super::ApplyResult;
 use crate::{
     base::{
         id::NetworkId,
@@ -10,7 +10,7 @@ use crate::{
         NetworkState,
         cluster::level::FeatureLevel,
         networks::{
-            exclusions::{NetworkOption, Part},
+            exclusions::{CheckedPart, NetworkOption},
             gateway::{Gateway, TAGS},
             network::PrivateNetwork,
         },
@@ -33,7 +33,7 @@ impl NetworkState {
         if !network.pools.contains_key(&pool) {
             return refuse(format!("its pool `{}` must be one of the network's pools", gateway.pool));
         }
-        self.check_option(NetworkOption::Gateway, network, Part::Settings)?;
+        self.check_option(NetworkOption::Gateway, network, CheckedPart::Settings)?;
         if network.is_encrypted && !gateway.allow_unencrypted {
             return refuse(
                 "frames of this encrypted network would cross the VLAN in clear; to accept that, add \
@@ -57,15 +57,15 @@ impl NetworkState {
     /// Confirms the VLAN that the leader has seen for a gateway. If another network uses that VLAN, the
     /// gateway gets an empty confirmation. Does nothing if an operator has changed the gateway in the
     /// meantime.
-    pub(super) fn bind_gateway(&mut self, id: NetworkId, epoch: u64, seen: &Gateway) -> Applied {
+    pub(super) fn bind_gateway(&mut self, id: NetworkId, epoch: u64, seen: &Gateway) -> ApplyResult {
         self.require_epoch(epoch)?;
         let Some(mut network) = self.networks.get(&id).cloned() else { return Ok(Effect::Done) };
         let unbound = network.gateway.as_mut().filter(|it| it.confirmed.is_none() && it.has_same_name(seen));
         let Some(gateway) = unbound else { return Ok(Effect::Done) };
-        let is_free = self.other_user(id, seen).is_none();
+        let is_free = self.other_network_on_vlan(id, seen).is_none();
         gateway.confirmed = Some(seen.confirmed.clone().filter(|_| is_free).unwrap_or_default());
-        network.revision = self.bump();
-        self.record(EventKind::NetworkUpdated { network: network.name.clone() });
+        network.revision = self.raise_revision();
+        self.record_event(EventKind::NetworkUpdated { network: network.name.clone() });
         self.networks.insert(id, network);
         Ok(Effect::Done)
     }
@@ -79,7 +79,7 @@ impl NetworkState {
 
     /// Finds another network with a gateway to the same VLAN. Equal tags count as the same VLAN, since one
     /// VLAN may reach several pools and bridges.
-    fn other_user(&self, own: NetworkId, gateway: &Gateway) -> Option<&PrivateNetwork> {
+    fn other_network_on_vlan(&self, own: NetworkId, gateway: &Gateway) -> Option<&PrivateNetwork> {
         let tag = gateway.tag().filter(|tag| *tag != 0);
         let is_same = |other: &Gateway| other.has_same_place(gateway) || tag.is_some() && other.tag() == tag;
         self.networks.values().find(|it| it.id != own && it.gateway.as_ref().is_some_and(is_same))
@@ -93,7 +93,7 @@ impl NetworkState {
         if let Some(tag) = tag.filter(|tag| !TAGS.contains(tag)) {
             return Err(format!("vlan: {tag} is out of range; expected {} to {}", TAGS.start(), TAGS.end()));
         }
-        if let Some(other) = self.other_user(network, gateway) {
+        if let Some(other) = self.other_network_on_vlan(network, gateway) {
             return Err(format!(
                 "network `{}` uses this VLAN; expected one network for each VLAN",
                 other.name

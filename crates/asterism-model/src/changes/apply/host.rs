@@ -5,7 +5,7 @@ use std::{
     net::IpAddr,
 };
 
-use super::{Applied, exhausted};
+use super::{ApplyResult, exhausted};
 use crate::{
     base::{
         endpoint::OvsdbEndpoint,
@@ -16,7 +16,7 @@ use crate::{
     state::{
         NetworkState,
         cluster::level::FeatureLevel,
-        indexed::Address,
+        indexed::HostAddress,
         networks::{encryption::Guard, network::PrivateNetwork},
         pools::pool::{Host, Standing, Transport, Uplinks},
         records::event::EventKind,
@@ -34,7 +34,7 @@ pub(super) const MAX_HOSTS: usize = 4096;
 pub(crate) const TRANSPORT_MTU: (u16, u16) = (1280, u16::MAX);
 
 impl NetworkState {
-    pub(super) fn add_host(&mut self, pool: &Name, spec: &HostSpec) -> Applied {
+    pub(super) fn add_host(&mut self, pool: &Name, spec: &HostSpec) -> ApplyResult {
         let pool_id = self.find_pool(pool)?;
         if self.pools.get(&pool_id).is_some_and(|pool| pool.xapi().is_some()) {
             return Err(Refusal::PoolListsHosts { pool: pool.clone() });
@@ -74,12 +74,12 @@ impl NetworkState {
             min_bfd_ms: 0,
         };
         self.check_fit_of_newcomer(&host)?;
-        self.check_room_for(&host)?;
+        self.check_room_in_meshes(&host)?;
         let id = host.id;
         self.last_host = id.0;
-        self.bump();
+        self.raise_revision();
         self.hosts.insert(id, host);
-        self.record(EventKind::HostAdded { pool: pool.clone(), host: spec.name.clone() });
+        self.record_event(EventKind::HostAdded { pool: pool.clone(), host: spec.name.clone() });
         Ok(Effect::Host(id))
     }
 
@@ -91,7 +91,7 @@ impl NetworkState {
         let has_same =
             |other: &&Host| other.transports.values().any(|own| addresses.contains(&own.reached_at()));
         let is_other = |other: &&Host| other.id != host.id;
-        let candidates = self.hosts.with_address(addresses.iter().copied().map(Address::Transport));
+        let candidates = self.hosts.with_address(addresses.iter().copied().map(HostAddress::Transport));
         let same_address: Vec<&Host> = candidates.filter(is_other).filter(has_same).collect();
         for network in self.networks.values().filter(|network| network.pools.contains_key(&host.pool)) {
             let one = self.participants_of(network).find(is_other);
@@ -120,7 +120,7 @@ impl NetworkState {
         if !ovsdb.is_reachable() {
             return Err(Refusal::EndpointInvalid { endpoint: ovsdb.clone() });
         }
-        match self.hosts.with_address([Address::of_server(ovsdb)]).find(|host| Some(host.id) != own) {
+        match self.hosts.with_address([HostAddress::of_server(ovsdb)]).find(|host| Some(host.id) != own) {
             Some(other) => {
                 Err(Refusal::EndpointTaken { endpoint: ovsdb.clone(), host: self.host_ref(other) })
             }
@@ -151,10 +151,12 @@ impl NetworkState {
             if !(min..=max).contains(&mtu) {
                 return Err(Refusal::TransportMtuInvalid { transport: name.clone(), mtu, min, max });
             }
-            let mut others =
-                self.hosts.with_address(Address::of_transport(transport)).filter(|host| Some(host.id) != own);
+            let mut others = self
+                .hosts
+                .with_address(HostAddress::of_transport(transport))
+                .filter(|host| Some(host.id) != own);
             if let Some((other, address)) =
-                others.find_map(|it| Some((it, it.transports.get(name)?.shared_with(transport)?)))
+                others.find_map(|it| Some((it, it.transports.get(name)?.conflicting_address(transport)?)))
             {
                 let host = self.host_ref(other);
                 return Err(Refusal::TransportAddressTaken { transport: name.clone(), address, host });
@@ -163,17 +165,17 @@ impl NetworkState {
         Ok(())
     }
 
-    pub(super) fn undrain_host(&mut self, host: &HostRef) -> Applied {
+    pub(super) fn undrain_host(&mut self, host: &HostRef) -> ApplyResult {
         self.set_standing(host, Standing::Enabled)?;
         // By undraining, the operator says that the host is in order, so its BFD limit ends too.
         self.limit_bfd(self.find_host(host)?, self.epoch, 0)
     }
 
-    pub(super) fn drain_host(&mut self, host: &HostRef) -> Applied {
+    pub(super) fn drain_host(&mut self, host: &HostRef) -> ApplyResult {
         self.set_standing(host, Standing::Disabled)
     }
 
-    fn set_standing(&mut self, label: &HostRef, standing: Standing) -> Applied {
+    fn set_standing(&mut self, label: &HostRef, standing: Standing) -> ApplyResult {
         let id = self.find_host(label)?;
         let revision = self.revision.saturating_add(1);
         // `find_host` has just found it.
@@ -191,8 +193,8 @@ impl NetworkState {
         }
         host.set_standing(standing, self.level);
         host.revision = revision;
-        self.bump();
-        self.record(EventKind::HostStandingChanged {
+        self.raise_revision();
+        self.record_event(EventKind::HostStandingChanged {
             pool: label.pool.clone(),
             host: label.host.clone(),
             standing,
@@ -201,7 +203,7 @@ impl NetworkState {
     }
 
     /// Marks a host as leaving, or deletes it at once if `force`.
-    pub(super) fn remove_host(&mut self, label: &HostRef, force: bool) -> Applied {
+    pub(super) fn remove_host(&mut self, label: &HostRef, force: bool) -> ApplyResult {
         let id = self.find_host(label)?;
         if self.hosts.get(&id).and_then(|host| host.xapi.as_ref()).is_some_and(|xapi| xapi.is_listed) {
             return Err(Refusal::HostListed { host: label.clone() });
@@ -214,20 +216,20 @@ impl NetworkState {
         if !networks.is_empty() {
             return Err(Refusal::HostPreferred { host: label.clone(), networks });
         }
-        if force { self.forget(id) } else { self.set_standing(label, Standing::Leaving) }
+        if force { self.delete_host(id) } else { self.set_standing(label, Standing::Leaving) }
     }
 
     /// Deletes a leaving or unlisted host at the leader's request.
-    pub(super) fn forget_host(&mut self, id: HostId, epoch: u64) -> Applied {
+    pub(super) fn forget_host(&mut self, id: HostId, epoch: u64) -> ApplyResult {
         self.require_epoch(epoch)?;
         match self.hosts.get(&id) {
-            Some(host) if host.may_be_forgotten() => self.forget(id),
+            Some(host) if host.may_be_forgotten() => self.delete_host(id),
             // The leader's picture is old: the host is already forgotten, or is back in its pool.
             Some(_) | None => Ok(Effect::Done),
         }
     }
 
-    pub(super) fn record_uplinks(&mut self, id: HostId, epoch: u64, uplinks: Uplinks) -> Applied {
+    pub(super) fn record_uplinks(&mut self, id: HostId, epoch: u64, uplinks: Uplinks) -> ApplyResult {
         self.require_epoch(epoch)?;
         let revision = self.revision.saturating_add(1);
         // A host that was deleted meanwhile needs no record.
@@ -237,19 +239,19 @@ impl NetworkState {
         host.uplinks = uplinks;
         host.revision = revision;
         let (pool, host) = (host.pool, host.name.clone());
-        self.bump();
-        self.record(EventKind::HostUplinksChanged { pool: self.pool_name(pool), host, uplinks });
+        self.raise_revision();
+        self.record_event(EventKind::HostUplinksChanged { pool: self.pool_name(pool), host, uplinks });
         Ok(Effect::Done)
     }
 
-    pub(super) fn limit_bfd(&mut self, id: HostId, epoch: u64, min_ms: u32) -> Applied {
+    pub(super) fn limit_bfd(&mut self, id: HostId, epoch: u64, min_ms: u32) -> ApplyResult {
         self.require_epoch(epoch)?;
         let Some(before) = self.hosts.get(&id).filter(|host| host.min_bfd_ms != min_ms).cloned() else {
             return Ok(Effect::Done);
         };
-        let (HostRef { pool, host }, revision) = (self.host_ref(&before), self.bump());
+        let (HostRef { pool, host }, revision) = (self.host_ref(&before), self.raise_revision());
         self.hosts.insert(id, Host { min_bfd_ms: min_ms, revision, ..before });
-        self.record(EventKind::HostBfdLimited { pool, host, min_ms });
+        self.record_event(EventKind::HostBfdLimited { pool, host, min_ms });
         Ok(Effect::Done)
     }
 
@@ -259,7 +261,7 @@ impl NetworkState {
         epoch: u64,
         guard: Guard,
         certificate: Option<&Name>,
-    ) -> Applied {
+    ) -> ApplyResult {
         self.require_epoch(epoch)?;
         let revision = self.revision.saturating_add(1);
         let differs = |host: &&mut Host| (host.guard, host.certificate.as_ref()) != (guard, certificate);
@@ -269,32 +271,36 @@ impl NetworkState {
         host.certificate = certificate.cloned();
         host.revision = revision;
         let (pool, host) = (host.pool, host.name.clone());
-        self.bump();
+        self.raise_revision();
         let pool = self.pool_name(pool);
         if known_guard != guard {
-            self.record(EventKind::HostGuardChanged { pool: pool.clone(), host: host.clone(), guard });
+            self.record_event(EventKind::HostGuardChanged { pool: pool.clone(), host: host.clone(), guard });
         }
         if known_certificate.as_ref() != certificate {
-            self.record(EventKind::HostCertificateChanged { pool, host, certificate: certificate.cloned() });
+            self.record_event(EventKind::HostCertificateChanged {
+                pool,
+                host,
+                certificate: certificate.cloned(),
+            });
         }
         Ok(Effect::Done)
     }
 
     /// Deletes a host from the state, with all preferences for it. A leaving pool goes with its last host.
-    pub(super) fn forget(&mut self, id: HostId) -> Applied {
+    pub(super) fn delete_host(&mut self, id: HostId) -> ApplyResult {
         if let Some(host) = self.hosts.get(&id) {
             let (label, pool) = (self.host_ref(host), host.pool);
             self.hosts.remove(&id);
-            self.prefer_no_longer(id);
-            self.bump();
-            self.record(EventKind::HostForgotten { pool: label.pool, host: label.host });
+            self.remove_preferences_for(id);
+            self.raise_revision();
+            self.record_event(EventKind::HostForgotten { pool: label.pool, host: label.host });
             self.drop_pool_if_left(pool);
         }
         Ok(Effect::Done)
     }
 
     /// Removes all preferences for a host that has left its pool.
-    fn prefer_no_longer(&mut self, host: HostId) {
+    fn remove_preferences_for(&mut self, host: HostId) {
         let revision = self.revision.saturating_add(1);
         for network in self.networks.values_mut() {
             for attachment in network.pools.values_mut().filter(|pool| pool.preferred_host == Some(host)) {

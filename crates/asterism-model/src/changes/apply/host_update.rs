@@ -1,7 +1,7 @@
 //! Changes a host in place while VMs run on it. The same rules apply as for a new host. Its tunnels follow
 //! from the state, so nothing else is necessary here.
 
-use super::Applied;
+use super::ApplyResult;
 use crate::{
     base::name::TransportName,
     state::{
@@ -16,7 +16,7 @@ use crate::{
 };
 
 impl NetworkState {
-    pub(super) fn change_host(&mut self, label: &HostRef, change: &HostChange) -> Applied {
+    pub(super) fn change_host(&mut self, label: &HostRef, change: &HostChange) -> ApplyResult {
         let id = self.find_host(label)?;
         // `find_host` has just found it.
         let Some(before) = self.hosts.get(&id) else { return Ok(Effect::Done) };
@@ -55,9 +55,13 @@ impl NetworkState {
         self.check_endpoint(&host.ovsdb, Some(id))?;
         self.check_transports(&host.transports, Some(id))?;
         self.check_fit_of_newcomer(&host)?;
-        host.revision = self.bump();
+        host.revision = self.raise_revision();
         self.hosts.insert(id, host);
-        self.record(EventKind::HostUpdated { pool: label.pool.clone(), host: label.host.clone(), changes });
+        self.record_event(EventKind::HostUpdated {
+            pool: label.pool.clone(),
+            host: label.host.clone(),
+            changes,
+        });
         Ok(Effect::Done)
     }
 }

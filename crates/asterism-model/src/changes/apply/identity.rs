@@ -1,13 +1,13 @@
 //! Gives a new cluster the ids of a lost one, so that it finds its bridges and tunnels on the hosts.
 
-use super::timeline::{EPOCHS_PER_TIMELINE, SKIPPED_IDS, next_timeline};
+use super::timeline::{EPOCHS_PER_TIMELINE, SKIPPED_IDS, first_epoch_of_next_timeline};
 use crate::{
     base::id::{HostId, NetworkId},
     state::{
         NetworkState,
         networks::{
             adoption::Adoption,
-            exclusions::{NetworkOption, Part},
+            exclusions::{CheckedPart, NetworkOption},
             topology::Topology,
             trunk::TunnelMode,
         },
@@ -48,10 +48,12 @@ impl NetworkState {
         self.last_host = self.last_host.max(last_host);
         self.last_network = self.last_network.max(last_network);
         if takes_over {
-            let epoch = next_timeline(self.epoch.max(identity.timeline.saturating_mul(EPOCHS_PER_TIMELINE)))?;
+            let epoch = first_epoch_of_next_timeline(
+                self.epoch.max(identity.timeline.saturating_mul(EPOCHS_PER_TIMELINE)),
+            )?;
             self.cluster.as_mut().ok_or(Refusal::NotInitialised)?.id = identity.cluster_id;
             self.epoch_holder = None;
-            self.bump();
+            self.raise_revision();
             self.begin_timeline(epoch, TimelineCause::TakenOver);
         }
         Ok(())
@@ -104,7 +106,7 @@ impl NetworkState {
                 attachment.adopted.iter().try_for_each(|adopted| self.check_adopted(&pool, adopted))?;
             }
             self.check_encryption(&network)?;
-            self.check_option(NetworkOption::SharedTunnels, &network, Part::Settings)?;
+            self.check_option(NetworkOption::SharedTunnels, &network, CheckedPart::Settings)?;
         }
         // The file may have been edited since the export.
         let is_shared = network.tunnels == TunnelMode::Shared;

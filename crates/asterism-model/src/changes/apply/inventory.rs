@@ -10,7 +10,7 @@ use std::{
 };
 
 use super::{
-    Applied,
+    ApplyResult,
     host::{MAX_HOSTS, TRANSPORT_MTU, is_own_unicast},
 };
 use crate::{
@@ -34,7 +34,12 @@ use crate::{
 };
 
 impl NetworkState {
-    pub(super) fn record_inventory(&mut self, id: PoolId, epoch: u64, inventory: &PoolInventory) -> Applied {
+    pub(super) fn record_inventory(
+        &mut self,
+        id: PoolId,
+        epoch: u64,
+        inventory: &PoolInventory,
+    ) -> ApplyResult {
         self.require_epoch(epoch)?;
         // The pool may have been removed since the leader read it.
         let Some(pool) = self.pools.get_mut(&id) else { return Ok(Effect::Done) };
@@ -49,37 +54,37 @@ impl NetworkState {
             return Ok(Effect::Done);
         }
         xapi.inventory = Some(inventory.clone());
-        learn(&mut xapi.access.trust, inventory);
-        self.bump();
+        update_fingerprints(&mut xapi.access.trust, inventory);
+        self.raise_revision();
         let known: BTreeMap<XapiUuid, HostId> =
             self.hosts_of(id).filter_map(|host| Some((host.xapi.as_ref()?.uuid, host.id))).collect();
         for (uuid, host) in &known {
             if !inventory.hosts.contains_key(uuid) {
-                self.unlist(*host);
+                self.mark_unlisted(*host);
             }
         }
         for (uuid, seen) in &inventory.hosts {
             match known.get(uuid) {
-                Some(host) => self.update_host(*host, seen),
-                None => self.take_in(id, *uuid, seen),
+                Some(host) => self.update_listed_host(*host, seen),
+                None => self.add_listed_host(id, *uuid, seen),
             }
         }
         Ok(Effect::Done)
     }
 
     /// Marks a host that its pool no longer lists.
-    fn unlist(&mut self, id: HostId) {
+    fn mark_unlisted(&mut self, id: HostId) {
         let Some(mut host) = self.hosts.get(&id).cloned() else { return };
         let Some(xapi) = host.xapi.as_mut().filter(|xapi| xapi.is_listed) else { return };
         xapi.is_listed = false;
-        self.report(&host, HostReport::Unlisted);
-        self.replace(host);
+        self.record_host_report(&host, HostReport::Unlisted);
+        self.store_host(host);
     }
 
     /// Adds a host that its pool lists for the first time, or records why it is left out.
-    fn take_in(&mut self, pool: PoolId, uuid: XapiUuid, seen: &HostInventory) {
+    fn add_listed_host(&mut self, pool: PoolId, uuid: XapiUuid, seen: &HostInventory) {
         let name = self.free_name(pool, &seen.name, None);
-        let ovsdb = endpoint(seen.address);
+        let ovsdb = ovsdb_endpoint(seen.address);
         let why = if self.hosts.len() >= MAX_HOSTS {
             Some(format!("no more than {MAX_HOSTS} hosts are supported"))
         } else if self.last_host >= MAX_ID {
@@ -89,12 +94,12 @@ impl NetworkState {
         };
         if let Some(why) = why {
             let pool = self.pool_name(pool);
-            self.record(EventKind::HostReported { pool, host: name, report: HostReport::LeftOut(why) });
+            self.record_event(EventKind::HostReported { pool, host: name, report: HostReport::LeftOut(why) });
             return;
         }
         self.last_host += 1;
         let id = HostId(self.last_host);
-        self.record(EventKind::HostAdded { pool: self.pool_name(pool), host: name.clone() });
+        self.record_event(EventKind::HostAdded { pool: self.pool_name(pool), host: name.clone() });
         let mut host = Host {
             id,
             pool,
@@ -118,24 +123,24 @@ impl NetworkState {
             revision: self.revision,
             min_bfd_ms: 0,
         };
-        host.transports = self.usable(&host, seen);
+        host.transports = self.usable_transports(&host, seen);
         self.hosts.insert(id, host);
     }
 
     /// Updates a known host from its pool's inventory, with an event for each change of its status or
     /// addresses.
-    fn update_host(&mut self, id: HostId, seen: &HostInventory) {
+    fn update_listed_host(&mut self, id: HostId, seen: &HostInventory) {
         let Some(before) = self.hosts.get(&id).cloned() else { return };
         let Some(xapi) = &before.xapi else { return };
         let mut host = Host {
             name: self.free_name(before.pool, &seen.name, Some(id)),
-            transports: self.usable(&before, seen),
+            transports: self.usable_transports(&before, seen),
             ..before.clone()
         };
-        let ovsdb = endpoint(seen.address);
+        let ovsdb = ovsdb_endpoint(seen.address);
         match self.endpoint_conflict(&ovsdb, Some(id)) {
             None => host.ovsdb = ovsdb,
-            Some(why) => self.report(&host, HostReport::LeftOut(why)),
+            Some(why) => self.record_host_report(&host, HostReport::LeftOut(why)),
         }
         let now = XapiHost {
             uuid: xapi.uuid,
@@ -154,22 +159,22 @@ impl NetworkState {
         ];
         host.xapi = Some(now);
         for report in reports.into_iter().flatten() {
-            self.report(&host, report);
+            self.record_host_report(&host, report);
         }
         if host != before {
-            self.replace(host);
+            self.store_host(host);
         }
     }
 
     /// Stores a changed host with the current revision.
-    fn replace(&mut self, host: Host) {
+    fn store_host(&mut self, host: Host) {
         let host = Host { revision: self.revision, ..host };
         self.hosts.insert(host.id, host);
     }
 
-    fn report(&mut self, host: &Host, report: HostReport) {
+    fn record_host_report(&mut self, host: &Host, report: HostReport) {
         let pool = self.pool_name(host.pool);
-        self.record(EventKind::HostReported { pool, host: host.name.clone(), report });
+        self.record_event(EventKind::HostReported { pool, host: host.name.clone(), report });
     }
 
     /// The wanted name. If another host of the pool has it, the name gets the first free number, as in
@@ -198,7 +203,7 @@ impl NetworkState {
     ///
     /// A transport that carries a network of the pool is kept even without an address. A PIF shows none while
     /// it waits for a lease or is reconfigured, and its tunnels can stay as they are in the meantime.
-    fn usable(&mut self, host: &Host, seen: &HostInventory) -> BTreeMap<TransportName, Transport> {
+    fn usable_transports(&mut self, host: &Host, seen: &HostInventory) -> BTreeMap<TransportName, Transport> {
         let is_in_use = |name: &TransportName| {
             let mut attachments = self.networks.values().filter_map(|network| network.pools.get(&host.pool));
             attachments.any(|attachment| attachment.transport == *name)
@@ -210,7 +215,7 @@ impl NetworkState {
             match self.transport_conflict(host.id, name, *transport) {
                 None => drop(usable.insert(name.clone(), *transport)),
                 Some(why) if host.transports.is_empty() || host.transports.contains_key(name) => {
-                    self.report(host, HostReport::LeftOut(format!("transport {name}: {why}")));
+                    self.record_host_report(host, HostReport::LeftOut(format!("transport {name}: {why}")));
                 }
                 Some(_) => {}
             }
@@ -230,7 +235,7 @@ impl NetworkState {
         }
         let mut others = self.hosts.values().filter(|host| host.id != own);
         let taken = |host: &&Host| {
-            host.transports.get(name).is_some_and(|theirs| theirs.shared_with(&transport).is_some())
+            host.transports.get(name).is_some_and(|theirs| theirs.conflicting_address(&transport).is_some())
         };
         let other = others.find(taken)?;
         Some(format!("{address} is the address of host {}", self.host_ref(other)))
@@ -238,13 +243,13 @@ impl NetworkState {
 }
 
 /// Where a host's OVSDB listens once an SDN controller was introduced to its pool.
-fn endpoint(address: IpAddr) -> OvsdbEndpoint {
+fn ovsdb_endpoint(address: IpAddr) -> OvsdbEndpoint {
     OvsdbEndpoint::Ssl(SocketAddr::new(address, OVSDB_PORT))
 }
 
 /// Updates the trusted fingerprints, if the pool is verified by individual certificates. The pool reports the
 /// certificates of its hosts, and these are added. Once it reports all of them, no others are trusted.
-fn learn(trust: &mut XapiTrust, inventory: &PoolInventory) {
+fn update_fingerprints(trust: &mut XapiTrust, inventory: &PoolInventory) {
     let XapiTrust::Fingerprints(known) = trust else { return };
     let reported: BTreeSet<CertificateFingerprint> =
         inventory.hosts.values().filter_map(|host| host.fingerprint).collect();

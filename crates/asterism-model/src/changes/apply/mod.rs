@@ -7,7 +7,7 @@
 //! A command passes through these layers, from the outside in:
 //!
 //! 1. `apply` advances the clock, and answers a retry from its session.
-//! 2. `execute_for` adds the audit entries of an operator's command.
+//! 2. `execute_and_audit` adds the audit entries of an operator's command.
 //! 3. `carry_out` updates the trunks and the [unseen changes](crate::unseen) after the operation.
 //! 4. `dispatch` adds the old and new values to the operation's event. Each step of a batch starts here.
 //! 5. `call_handler` checks the feature level, and calls the operation's function in one of this folder's
@@ -46,7 +46,7 @@ use crate::{
         id::{ClusterId, NodeId, SessionId},
         name::Name,
     },
-    changes::config::Before,
+    changes::config::ResourceBefore,
     state::{
         ClusterIdentity, NetworkState, Timestamp,
         cluster::{
@@ -68,7 +68,15 @@ use crate::{
 pub use pool::MAX_POOLS;
 
 /// The result of one operation.
-type Applied = Result<Effect, Refusal>;
+type ApplyResult = Result<Effect, Refusal>;
+
+/// The order in which sessions make room for a new one. The least recently used goes first, since it is the
+/// least likely to see a retry. Among equals, the one that was opened first goes.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct EvictionOrder {
+    last_used: Timestamp,
+    id: SessionId,
+}
 
 impl NetworkState {
     /// Applies one committed command and returns its result.
@@ -77,7 +85,7 @@ impl NetworkState {
         self.expire_sessions();
         self.expire_tokens(command.at);
         let Some(request) = command.request else {
-            return self.execute_for(command);
+            return self.execute_and_audit(command);
         };
         match self.admit(request) {
             Err(refusal) => {
@@ -88,7 +96,7 @@ impl NetworkState {
             // The audit trail already has this request.
             Ok(Some(earlier)) => earlier,
             Ok(None) => {
-                let reply = self.execute_for(command);
+                let reply = self.execute_and_audit(command);
                 // Absent if the operation opened a session and this one was the oldest.
                 if let Some(session) = self.sessions.get_mut(&request.session) {
                     *session =
@@ -115,8 +123,8 @@ impl NetworkState {
     }
 
     /// Executes a command, and adds its audit entries.
-    fn execute_for(&mut self, command: &Command) -> Reply {
-        let before = self.before_audit(command);
+    fn execute_and_audit(&mut self, command: &Command) -> Reply {
+        let before = self.resources_before(command);
         let reply = self.execute(&command.operation);
         self.audit_change(command, &reply, before);
         reply
@@ -131,20 +139,20 @@ impl NetworkState {
 
     /// Makes the change, and then updates what follows from it: the trunks, and the changes that hosts have
     /// yet to show.
-    fn carry_out(&mut self, operation: &Operation) -> Applied {
+    fn carry_out(&mut self, operation: &Operation) -> ApplyResult {
         let last_known = self.last_network;
-        let before = unseen::Before::of(self, operation);
+        let before = unseen::StateBefore::of(self, operation);
         let effect = self.dispatch(operation)?;
-        self.regroup(last_known);
+        self.regroup_trunks(last_known);
         if let Some(before) = before {
-            self.follow_unseen(before);
+            self.update_unseen(before);
         }
         Ok(effect)
     }
 
     /// Makes the change, and adds the old and new values to its event.
-    fn dispatch(&mut self, operation: &Operation) -> Applied {
-        let (before, last) = (Before::of(self, operation), self.last_event);
+    fn dispatch(&mut self, operation: &Operation) -> ApplyResult {
+        let (before, last) = (ResourceBefore::of(self, operation), self.last_event);
         let effect = self.call_handler(operation)?;
         let Some(difference) = before.map(|before| before.difference(self)) else { return Ok(effect) };
         let mut recorded = self.events.iter_mut().rev().take_while(|event| event.sequence > last);
@@ -154,7 +162,7 @@ impl NetworkState {
         Ok(effect)
     }
 
-    fn call_handler(&mut self, operation: &Operation) -> Applied {
+    fn call_handler(&mut self, operation: &Operation) -> ApplyResult {
         let is_init = matches!(operation, Operation::InitCluster { .. });
         if self.cluster.is_none() && !is_init {
             return Err(Refusal::NotInitialised);
@@ -250,25 +258,26 @@ impl NetworkState {
         }
     }
 
-    fn init_cluster(&mut self, cluster: ClusterId, name: &Name) -> Applied {
+    fn init_cluster(&mut self, cluster: ClusterId, name: &Name) -> ApplyResult {
         match &self.cluster {
             // A retry of the same initialisation has done its work.
             Some(identity) if identity.id == cluster && identity.name == *name => Ok(Effect::Done),
             Some(identity) => Err(Refusal::AlreadyInitialised { name: identity.name.clone() }),
             None => {
                 self.cluster = Some(ClusterIdentity { id: cluster, name: name.clone() });
-                self.record(EventKind::ClusterInitialised { name: name.clone() });
+                self.record_event(EventKind::ClusterInitialised { name: name.clone() });
                 Ok(Effect::Done)
             }
         }
     }
 
-    fn open_session(&mut self) -> Applied {
+    fn open_session(&mut self) -> ApplyResult {
         let last = self.last_session.checked_add(1).ok_or_else(|| exhausted("session"))?;
         while self.sessions.len() >= MAX_SESSIONS {
-            let oldest = self.sessions.iter().min_by_key(|(id, session)| (session.last_used, **id));
-            let Some(oldest) = oldest.map(|(id, _)| *id) else { break };
-            self.sessions.remove(&oldest);
+            let candidates =
+                self.sessions.iter().map(|(&id, session)| EvictionOrder { last_used: session.last_used, id });
+            let Some(oldest) = candidates.min() else { break };
+            self.sessions.remove(&oldest.id);
         }
         self.last_session = last;
         let id = SessionId(last);
@@ -281,25 +290,25 @@ impl NetworkState {
         self.sessions.retain(|_, session| now.saturating_sub(session.last_used.0) <= MAX_IDLE_MS);
     }
 
-    fn claim_epoch(&mut self, node: NodeId) -> Applied {
+    fn claim_epoch(&mut self, node: NodeId) -> ApplyResult {
         let epoch = self.epoch.checked_add(1).ok_or_else(|| exhausted("epoch"))?;
         self.epoch = epoch;
         self.epoch_holder = Some(node);
-        self.record(EventKind::EpochClaimed { node, epoch });
+        self.record_event(EventKind::EpochClaimed { node, epoch });
         Ok(Effect::Epoch(epoch))
     }
 
     /// Records an event about a replica whose state differs. Nothing else changes.
-    fn report_divergence(&mut self, node: NodeId, epoch: u64, index: u64) -> Applied {
+    fn report_divergence(&mut self, node: NodeId, epoch: u64, index: u64) -> ApplyResult {
         self.require_epoch(epoch)?;
-        self.record(EventKind::ReplicaDiverged { node, index });
+        self.record_event(EventKind::ReplicaDiverged { node, index });
         Ok(Effect::Done)
     }
 
-    fn change_members(&mut self, change: &MemberChange) -> Applied {
+    fn change_members(&mut self, change: &MemberChange) -> ApplyResult {
         let node = change.node();
         if let Some(change) = self.membership.change(change)? {
-            self.record(EventKind::MemberChanged { node, change });
+            self.record_event(EventKind::MemberChanged { node, change });
         }
         Ok(Effect::Done)
     }
@@ -308,34 +317,34 @@ impl NetworkState {
         let is_kept = is_first && self.tunnel_secret.is_some();
         if !is_kept && self.tunnel_secret.as_ref() != Some(secret) {
             self.tunnel_secret = Some(secret.clone());
-            self.bump();
-            self.record(EventKind::TunnelKeysTurned);
+            self.raise_revision();
+            self.record_event(EventKind::TunnelKeysTurned);
         }
         Effect::Done
     }
 
-    fn change_settings(&mut self, change: SettingsChange) -> Applied {
+    fn change_settings(&mut self, change: SettingsChange) -> ApplyResult {
         let settings = self.settings.with(change)?;
         if settings != self.settings {
             self.settings = settings;
-            self.bump();
-            self.record(EventKind::SettingsChanged { settings });
+            self.raise_revision();
+            self.record_event(EventKind::SettingsChanged { settings });
         }
         Ok(Effect::Done)
     }
 
-    fn raise_level(&mut self, level: FeatureLevel) -> Applied {
+    fn raise_level(&mut self, level: FeatureLevel) -> ApplyResult {
         if level > self.level {
             self.level = level;
             self.mark_pools_in_use();
-            self.record(EventKind::LevelRaised { level });
+            self.record_event(EventKind::LevelRaised { level });
         }
         Ok(Effect::Done)
     }
 
     /// Replaces secrets with their newly encrypted forms. The revision stays, since the plain texts are the
     /// same.
-    fn reseal_secrets(&mut self, key_id: &str, resealed: &[ReencryptedSecret]) -> Applied {
+    fn reseal_secrets(&mut self, key_id: &str, resealed: &[ReencryptedSecret]) -> ApplyResult {
         for secret in self.secrets_mut() {
             if let Some(ReencryptedSecret { after, .. }) = resealed.iter().find(|one| one.before == *secret) {
                 *secret = after.clone();
@@ -343,7 +352,7 @@ impl NetworkState {
         }
         if self.secrets_key.as_deref() != Some(key_id) {
             self.secrets_key = Some(key_id.to_owned());
-            self.record(EventKind::SecretsKeyChanged { key_id: key_id.to_owned() });
+            self.record_event(EventKind::SecretsKeyChanged { key_id: key_id.to_owned() });
         }
         Ok(Effect::Done)
     }
@@ -354,17 +363,17 @@ impl NetworkState {
     }
 
     /// Raises the revision for a change of intent, inventory or topology, and returns the new revision.
-    fn bump(&mut self) -> u64 {
+    fn raise_revision(&mut self) -> u64 {
         self.revision = self.revision.saturating_add(1);
         self.revision
     }
 
-    fn record(&mut self, kind: EventKind) {
-        self.record_shared(kind, None);
+    fn record_event(&mut self, kind: EventKind) {
+        self.record_event_with_trunk(kind, None);
     }
 
     /// Records an event. `shared` is set if the event concerns a trunk.
-    fn record_shared(&mut self, kind: EventKind, shared: Option<SharedEvent>) {
+    fn record_event_with_trunk(&mut self, kind: EventKind, shared: Option<SharedEvent>) {
         self.last_event = self.last_event.saturating_add(1);
         let (sequence, at, difference) = (self.last_event, self.clock, String::new());
         self.events.push_back(Arc::new(Event { sequence, at, shared, difference, kind }));

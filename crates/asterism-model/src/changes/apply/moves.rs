@@ -3,7 +3,7 @@
 //! Nothing moves here. The planner reads `next` and `next_pool` and proposes each step; `adopt_topology`
 //! changes the center.
 
-use super::{Applied, gateway::check_pool_center};
+use super::{ApplyResult, gateway::check_pool_center};
 use crate::{
     base::{id::NetworkId, name::Name},
     state::{
@@ -18,8 +18,8 @@ use crate::{
 };
 
 impl NetworkState {
-    pub(super) fn move_center(&mut self, network: &Name, host: &HostRef) -> Applied {
-        let (id, pool) = (self.find_held_network(network)?.id, self.find_pool(&host.pool)?);
+    pub(super) fn move_center(&mut self, network: &Name, host: &HostRef) -> ApplyResult {
+        let (id, pool) = (self.find_active_network(network)?.id, self.find_pool(&host.pool)?);
         self.check_has_centers(self.find_network(network)?)?;
         let found = self.find_host(host)?;
         let is_eligible = self.hosts.get(&found).is_some_and(Host::is_eligible);
@@ -48,10 +48,10 @@ impl NetworkState {
         })
     }
 
-    pub(super) fn move_pool_center(&mut self, network: &Name, pool: &Name) -> Applied {
-        let id = self.find_held_network(network)?.id;
+    pub(super) fn move_pool_center(&mut self, network: &Name, pool: &Name) -> ApplyResult {
+        let id = self.find_active_network(network)?.id;
         self.check_has_centers(self.find_network(network)?)?;
-        self.check_stars(self.find_network(network)?)?;
+        self.check_not_one_star(self.find_network(network)?)?;
         let found = self.find_attached_pool(self.find_network(network)?, pool)?;
         check_pool_center(self.find_network(network)?, pool)?;
         let preferred = self.networks.get(&id).and_then(|network| network.preferred_pool);
@@ -74,7 +74,7 @@ impl NetworkState {
     }
 
     /// Changes the planned moves in the topology that a network uses, and records the events.
-    fn set_topology(&mut self, id: NetworkId, change: impl FnOnce(&mut Topology)) -> Applied {
+    fn set_topology(&mut self, id: NetworkId, change: impl FnOnce(&mut Topology)) -> ApplyResult {
         let id = self.owner_id(id);
         let Some(before) = self.topologies.get(&id).cloned() else { return Ok(Effect::Done) };
         let mut after = before.clone();
@@ -82,7 +82,7 @@ impl NetworkState {
         if after == before {
             return Ok(Effect::Done);
         }
-        after.revision = self.bump();
+        after.revision = self.raise_revision();
         self.topologies.insert(id, after.clone());
         self.record_elections(id, Some(&before), &after);
         Ok(Effect::Done)

@@ -5,7 +5,7 @@ use std::{
     net::{IpAddr, Ipv6Addr},
 };
 
-use super::{Applied, exhausted};
+use super::{ApplyResult, exhausted};
 use crate::{
     base::{
         id::{HostId, NetworkId, PoolId},
@@ -16,7 +16,7 @@ use crate::{
         NetworkState,
         cluster::level::FeatureLevel,
         networks::{
-            exclusions::{NetworkOption, Part},
+            exclusions::{CheckedPart, NetworkOption},
             network::{PoolAttachment, PrivateNetwork, Shape, Vni},
             topology::Topology,
             trunk::{self, TunnelMode},
@@ -41,10 +41,10 @@ pub(crate) const MIN_MTU: u16 = 576;
 pub(crate) const MAX_DESCRIPTION: usize = 255;
 
 impl NetworkState {
-    pub(super) fn create_network(&mut self, spec: &NetworkSpec) -> Applied {
+    pub(super) fn create_network(&mut self, spec: &NetworkSpec) -> ApplyResult {
         let id = self.insert_network(spec)?;
         self.last_network = id.0;
-        self.record(EventKind::NetworkCreated { network: spec.name.clone() });
+        self.record_event(EventKind::NetworkCreated { network: spec.name.clone() });
         Ok(Effect::Network(id))
     }
 
@@ -92,7 +92,7 @@ impl NetworkState {
                 network.tunnels = TunnelMode::Own;
             }
         }
-        self.check_option(NetworkOption::SharedTunnels, &network, Part::Settings)?;
+        self.check_option(NetworkOption::SharedTunnels, &network, CheckedPart::Settings)?;
         self.check_pools(&network)?;
         self.check_shape(None, &network)?;
         self.check_gateway(None, &network)?;
@@ -101,7 +101,7 @@ impl NetworkState {
         network.mtu = spec.mtu.unwrap_or_else(|| self.largest_mtu(&network));
         self.check_fit(&network, self.hosts_in(&network))?;
 
-        self.bump();
+        self.raise_revision();
         self.networks.insert(id, network);
         self.mark_pools_in_use();
         Ok(id)
@@ -111,12 +111,12 @@ impl NetworkState {
     /// names. Skipping ids, instead of naming bridges differently, lets existing bridges keep their names.
     fn next_network_id(&self) -> Option<NetworkId> {
         let is_numbered = |id: &NetworkId| bridge_name(*id).ends_with(|last: char| last.is_ascii_digit());
-        let mut free = (self.last_network.saturating_add(1)..trunk::FIRST_ID).map(NetworkId);
+        let mut free = (self.last_network.saturating_add(1)..trunk::FIRST_TRUNK_ID).map(NetworkId);
         free.find(|id| self.level < FeatureLevel::NUMBERED_BRIDGES || is_numbered(id))
     }
 
-    pub(super) fn update_network(&mut self, name: &Name, change: &NetworkChange) -> Applied {
-        let before = self.find_held_network(name)?;
+    pub(super) fn update_network(&mut self, name: &Name, change: &NetworkChange) -> ApplyResult {
+        let before = self.find_active_network(name)?;
         let mut network = before.clone();
         if let Some(description) = &change.description {
             network.description = checked_description(description)?;
@@ -166,22 +166,22 @@ impl NetworkState {
             }
         }
         if let Some(preferred) = &change.prefer_pool {
-            self.check_stars(&network)?;
+            self.check_not_one_star(&network)?;
             network.preferred_pool = preferred.as_ref().map(|name| self.find_pool(name)).transpose()?;
         }
         if network == *before {
             return Ok(Effect::Done);
         }
-        self.check_option(NetworkOption::SharedTunnels, &network, Part::Settings)?;
+        self.check_option(NetworkOption::SharedTunnels, &network, CheckedPart::Settings)?;
         self.check_pools(&network)?;
         self.check_shape(Some(before), &network)?;
         self.check_gateway(Some(before), &network)?;
         self.check_encryption(&network)?;
         self.check_fit(&network, self.hosts_in(&network))?;
-        network.revision = self.bump();
+        network.revision = self.raise_revision();
         self.networks.insert(network.id, network);
         self.mark_pools_in_use();
-        self.record(EventKind::NetworkUpdated { network: name.clone() });
+        self.record_event(EventKind::NetworkUpdated { network: name.clone() });
         Ok(Effect::Done)
     }
 
@@ -192,7 +192,7 @@ impl NetworkState {
         pool: PoolId,
         transport: &TransportName,
         epoch: u64,
-    ) -> Applied {
+    ) -> ApplyResult {
         self.require_epoch(epoch)?;
         let network = self.networks.get(&network).filter(|network| !network.pools.contains_key(&pool));
         let (true, Some(network), Some(pool)) = (self.settings.auto_extend, network, self.pools.get(&pool))
@@ -203,31 +203,31 @@ impl NetworkState {
         let attachment = PoolAttachmentSpec { transport: transport.clone(), preferred_host: None };
         let change = NetworkChange { set_pools: [(pool.clone(), attachment)].into(), ..Default::default() };
         self.update_network(&network, &change)?;
-        self.record(EventKind::NetworkExtended { network, pool });
+        self.record_event(EventKind::NetworkExtended { network, pool });
         Ok(Effect::Done)
     }
 
-    pub(super) fn rename_network(&mut self, name: &Name, to: &Name) -> Applied {
-        let before = self.find_held_network(name)?.clone();
+    pub(super) fn rename_network(&mut self, name: &Name, to: &Name) -> ApplyResult {
+        let before = self.find_active_network(name)?.clone();
         if name == to {
             return Ok(Effect::Done);
         }
         if self.network_named(to).is_some() {
             return Err(Refusal::NetworkNameTaken { name: to.clone() });
         }
-        let network = PrivateNetwork { name: to.clone(), revision: self.bump(), ..before };
+        let network = PrivateNetwork { name: to.clone(), revision: self.raise_revision(), ..before };
         self.networks.insert(network.id, network);
-        self.record(EventKind::NetworkRenamed { network: name.clone(), to: to.clone() });
+        self.record_event(EventKind::NetworkRenamed { network: name.clone(), to: to.clone() });
         Ok(Effect::Done)
     }
 
-    pub(super) fn delete_network(&mut self, name: &Name) -> Applied {
-        let id = self.find_held_network(name)?.id;
+    pub(super) fn delete_network(&mut self, name: &Name) -> ApplyResult {
+        let id = self.find_active_network(name)?.id;
         self.remember_deleted(id);
-        self.bump();
+        self.raise_revision();
         self.networks.remove(&id);
         self.topologies.remove(&id);
-        self.record(EventKind::NetworkDeleted { network: name.clone() });
+        self.record_event(EventKind::NetworkDeleted { network: name.clone() });
         Ok(Effect::Done)
     }
 
@@ -340,7 +340,7 @@ impl NetworkState {
         if !network.is_encrypted {
             return Ok(());
         }
-        self.check_option(NetworkOption::Encryption, network, Part::Settings)?;
+        self.check_option(NetworkOption::Encryption, network, CheckedPart::Settings)?;
         if self.tunnel_secret.is_none() {
             return Err(Refusal::NoTunnelSecret);
         }
@@ -349,7 +349,7 @@ impl NetworkState {
 
     /// Checks that IPsec can encrypt the network's kind of tunnel on a host.
     pub(super) fn check_ipsec(&self, network: &PrivateNetwork, host: &Host) -> Result<(), Refusal> {
-        self.check_option(NetworkOption::Encryption, network, Part::Host(host))
+        self.check_option(NetworkOption::Encryption, network, CheckedPart::Host(host))
     }
 
     /// Checks that the pool, if it is a XAPI pool, supports such a network.
@@ -360,7 +360,7 @@ impl NetworkState {
         network: &PrivateNetwork,
     ) -> Result<(), Refusal> {
         let Some(record) = self.pools.get(&pool) else { return Ok(()) };
-        self.check_option(NetworkOption::Geneve, network, Part::Pool(record))?;
+        self.check_option(NetworkOption::Geneve, network, CheckedPart::Pool(record))?;
         let Some(xapi) = record.xapi() else { return Ok(()) };
         let name = self.pool_name(pool);
         let transports = || self.hosts_of(pool).flat_map(|host| host.transports.keys());
@@ -458,7 +458,7 @@ impl NetworkState {
     }
 
     /// Refuses a network that is one star, since its pool-center can't be moved to another pool.
-    pub(super) fn check_stars(&self, network: &PrivateNetwork) -> Result<(), Refusal> {
+    pub(super) fn check_not_one_star(&self, network: &PrivateNetwork) -> Result<(), Refusal> {
         match network.shape {
             Shape::Stars | Shape::Mesh => Ok(()),
             Shape::OneStar => Err(Refusal::NetworkIsOneStar { network: network.name.clone() }),
@@ -466,7 +466,7 @@ impl NetworkState {
     }
 
     /// Finds a network, and refuses one that is being released.
-    pub(super) fn find_held_network(&self, name: &Name) -> Result<&PrivateNetwork, Refusal> {
+    pub(super) fn find_active_network(&self, name: &Name) -> Result<&PrivateNetwork, Refusal> {
         let network = self.find_network(name)?;
         match network.is_releasing() {
             true => Err(Refusal::NetworkReleasing { network: name.clone() }),

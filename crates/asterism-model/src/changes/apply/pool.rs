@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Applied, exhausted};
+use super::{ApplyResult, exhausted};
 use crate::{
     base::{
         id::{HostId, PoolId, XapiUuid},
@@ -28,14 +28,14 @@ use crate::{
 pub const MAX_POOLS: usize = 256;
 
 impl NetworkState {
-    pub(super) fn add_pool(&mut self, name: &Name) -> Applied {
+    pub(super) fn add_pool(&mut self, name: &Name) -> ApplyResult {
         match self.pool_to_keep(name) {
             Some(pool) => self.keep_pool(pool),
             None => self.insert_pool(name, Management::Static),
         }
     }
 
-    pub(super) fn add_xapi_pool(&mut self, name: &Name, uuid: XapiUuid, access: &XapiAccess) -> Applied {
+    pub(super) fn add_xapi_pool(&mut self, name: &Name, uuid: XapiUuid, access: &XapiAccess) -> ApplyResult {
         check_access(access)?;
         let same = |pool: &&Pool| pool.xapi().is_some_and(|xapi| xapi.uuid == uuid);
         if let Some(pool) = self.pools.values().find(same) {
@@ -58,7 +58,7 @@ impl NetworkState {
         self.insert_pool(name, Management::Xapi(Box::new(xapi)))
     }
 
-    fn insert_pool(&mut self, name: &Name, management: Management) -> Applied {
+    fn insert_pool(&mut self, name: &Name, management: Management) -> ApplyResult {
         if self.pool_named(name).is_some() {
             return Err(Refusal::PoolNameTaken { name: name.clone() });
         }
@@ -67,16 +67,16 @@ impl NetworkState {
         }
         self.last_pool = self.last_pool.checked_add(1).ok_or_else(|| exhausted("pool"))?;
         let id = PoolId(self.last_pool);
-        self.bump();
+        self.raise_revision();
         self.pools.insert(
             id,
             Pool { id, name: name.clone(), management, is_removed: false, bfd_multipliers: BTreeMap::new() },
         );
-        self.record(EventKind::PoolAdded { pool: name.clone() });
+        self.record_event(EventKind::PoolAdded { pool: name.clone() });
         Ok(Effect::Pool(id))
     }
 
-    pub(super) fn change_xapi_access(&mut self, name: &Name, access: &XapiAccess) -> Applied {
+    pub(super) fn change_xapi_access(&mut self, name: &Name, access: &XapiAccess) -> ApplyResult {
         check_access(access)?;
         let id = self.find_pool(name)?;
         let Some(Pool { management: Management::Xapi(xapi), .. }) = self.pools.get_mut(&id) else {
@@ -89,14 +89,14 @@ impl NetworkState {
             if let Some(authority) = &mut xapi.authority {
                 authority.replaced.clear();
             }
-            self.bump();
-            self.record(EventKind::PoolAccessChanged { pool: name.clone() });
+            self.raise_revision();
+            self.record_event(EventKind::PoolAccessChanged { pool: name.clone() });
         }
         Ok(Effect::Done)
     }
 
     /// Records whether a pool trusts the cluster. The revision stays, since no intent and no host changes.
-    pub(super) fn record_pool_report(&mut self, id: PoolId, epoch: u64, report: PoolReport) -> Applied {
+    pub(super) fn record_pool_report(&mut self, id: PoolId, epoch: u64, report: PoolReport) -> ApplyResult {
         self.require_epoch(epoch)?;
         let now = self.clock;
         // The pool may have been removed since the leader read it.
@@ -104,14 +104,14 @@ impl NetworkState {
         let Management::Xapi(xapi) = &mut pool.management else {
             return Err(Refusal::PoolIsStatic { pool: pool.name.clone() });
         };
-        if xapi.learn(report, now) {
+        if xapi.record_report(report, now) {
             let pool = pool.name.clone();
-            self.record(EventKind::PoolReported { pool, report });
+            self.record_event(EventKind::PoolReported { pool, report });
         }
         Ok(Effect::Done)
     }
 
-    pub(super) fn remove_pool(&mut self, name: &Name, force: bool) -> Applied {
+    pub(super) fn remove_pool(&mut self, name: &Name, force: bool) -> ApplyResult {
         let id = self.find_pool(name)?;
         let is_static = self.pools.get(&id).is_some_and(|pool| pool.xapi().is_none());
         if is_static && self.hosts_of(id).next().is_some() {
@@ -122,7 +122,7 @@ impl NetworkState {
     }
 
     /// Like [`Self::remove_pool`], but a static pool may still have hosts if all of them are leaving.
-    pub(super) fn remove_pool_after_hosts(&mut self, name: &Name, force: bool) -> Applied {
+    pub(super) fn remove_pool_after_hosts(&mut self, name: &Name, force: bool) -> ApplyResult {
         let id = self.find_pool(name)?;
         if self.hosts_of(id).any(Host::is_participant) {
             self.remove_pool(name, force)
@@ -131,7 +131,7 @@ impl NetworkState {
         }
     }
 
-    fn remove_pool_with_hosts(&mut self, id: PoolId, name: &Name, force: bool) -> Applied {
+    fn remove_pool_with_hosts(&mut self, id: PoolId, name: &Name, force: bool) -> ApplyResult {
         let networks: Listing<Name> = self
             .networks
             .values()
@@ -147,10 +147,10 @@ impl NetworkState {
             return Ok(Effect::Done);
         }
         self.let_pool_leave(id);
-        self.record(EventKind::PoolLeaving { pool: name.clone() });
+        self.record_event(EventKind::PoolLeaving { pool: name.clone() });
         if force {
             for host in hosts {
-                self.forget(host)?;
+                self.delete_host(host)?;
             }
         }
         Ok(Effect::Done)
@@ -158,7 +158,7 @@ impl NetworkState {
 
     /// Marks a pool and its hosts as leaving. Later inventories add no hosts.
     fn let_pool_leave(&mut self, id: PoolId) {
-        let revision = self.bump();
+        let revision = self.raise_revision();
         match self.pools.get_mut(&id) {
             Some(Pool { management: Management::Xapi(xapi), .. }) => xapi.is_leaving = true,
             Some(pool) => pool.is_removed = true,
@@ -182,8 +182,8 @@ impl NetworkState {
             for other in self.pools.values_mut() {
                 other.bfd_multipliers.remove(&id);
             }
-            self.bump();
-            self.record(EventKind::PoolRemoved { pool: pool.name });
+            self.raise_revision();
+            self.record_event(EventKind::PoolRemoved { pool: pool.name });
         }
     }
 
@@ -192,7 +192,7 @@ impl NetworkState {
         link: PoolLink,
         epoch: u64,
         multiplier: Option<u32>,
-    ) -> Applied {
+    ) -> ApplyResult {
         self.require_epoch(epoch)?;
         let [lower, higher] = link.pools();
         let is_change = self.pools.contains_key(&higher) && self.bfd_multiplier(link) != multiplier;
@@ -202,8 +202,8 @@ impl NetworkState {
         };
         bfd_multipliers.remove(&higher);
         bfd_multipliers.extend(multiplier.map(|multiplier| (higher, multiplier)));
-        self.bump();
-        self.record(match multiplier {
+        self.raise_revision();
+        self.record_event(match multiplier {
             Some(multiplier) => EventKind::PoolLinkLossy { pool, peer, multiplier },
             None => EventKind::PoolLinkReset { pool, peer },
         });

@@ -1,12 +1,12 @@
 //! Checks the shape of a network, and records which hosts can be in a mesh.
 
-use super::Applied;
+use super::ApplyResult;
 use crate::{
     base::id::HostId,
     state::{
         NetworkState,
         networks::{
-            exclusions::{NetworkOption, Part},
+            exclusions::{CheckedPart, NetworkOption},
             network::{PrivateNetwork, Shape},
             topology::Topology,
         },
@@ -20,13 +20,18 @@ use crate::{
 const MAX_MESH_HOSTS: usize = 128;
 
 impl NetworkState {
-    pub(super) fn record_protected_ports(&mut self, id: HostId, epoch: u64, are_missing: bool) -> Applied {
+    pub(super) fn record_protected_ports(
+        &mut self,
+        id: HostId,
+        epoch: u64,
+        are_missing: bool,
+    ) -> ApplyResult {
         self.require_epoch(epoch)?;
         let revision = self.revision.saturating_add(1);
         if let Some(host) = self.hosts.get_mut(&id).filter(|host| host.lacks_protected_ports != are_missing) {
             host.lacks_protected_ports = are_missing;
             host.revision = revision;
-            self.bump();
+            self.raise_revision();
         }
         Ok(Effect::Done)
     }
@@ -40,7 +45,7 @@ impl NetworkState {
     ) -> Result<(), Refusal> {
         let unchanged = before.filter(|before| before.shape == network.shape);
         if unchanged.is_none() {
-            self.check_option(NetworkOption::Mesh, network, Part::Settings)?;
+            self.check_option(NetworkOption::Mesh, network, CheckedPart::Settings)?;
         }
         match network.shape {
             Shape::OneStar | Shape::Stars if unchanged.is_none() && network.adoption.is_some() => {
@@ -65,7 +70,7 @@ impl NetworkState {
     }
 
     /// Checks that the meshes of a new host's pool have room for it.
-    pub(super) fn check_room_for(&self, host: &Host) -> Result<(), Refusal> {
+    pub(super) fn check_room_in_meshes(&self, host: &Host) -> Result<(), Refusal> {
         let mut meshes =
             self.networks.values().filter(|it| it.shape == Shape::Mesh && it.pools.contains_key(&host.pool));
         meshes.try_for_each(|mesh| check_size(mesh, self.participants_of(mesh).count() + 1))

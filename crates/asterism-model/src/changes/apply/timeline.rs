@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use super::Applied;
+use super::ApplyResult;
 use crate::{
     base::id::{HostId, NodeId, PoolId},
     state::{
@@ -63,13 +63,13 @@ impl NetworkState {
     /// Replaces this state by an earlier one of the same cluster. `members` are the current controllers.
     /// Hosts that the earlier state does not contain would keep their tunnels for ever, so they are marked as
     /// leaving, with their pools.
-    pub(super) fn restore(&mut self, old: &Self, members: &BTreeSet<NodeId>) -> Applied {
+    pub(super) fn restore(&mut self, old: &Self, members: &BTreeSet<NodeId>) -> ApplyResult {
         let (ours, theirs) = (self.cluster.clone(), old.cluster.clone());
         let (Some(ours), Some(theirs)) = (ours, theirs) else { return Err(Refusal::NotInitialised) };
         if ours.id != theirs.id {
             return Err(Refusal::OtherClustersBackup { found: theirs.name, id: theirs.id.to_string() });
         }
-        let epoch = next_timeline(self.epoch.max(old.epoch))?;
+        let epoch = first_epoch_of_next_timeline(self.epoch.max(old.epoch))?;
         let taken_at = old.clock;
         let current = std::mem::replace(self, old.clone().for_restore());
         // Only a new cluster takes the backup's webhooks: a URL that was removed must not return.
@@ -86,7 +86,7 @@ impl NetworkState {
         self.secrets_key = current.secrets_key;
         self.revision = current.revision.max(old.revision);
         self.membership = current.membership;
-        self.membership.inherit(&old.membership, members);
+        self.membership.inherit_retired(&old.membership, members);
         self.sessions = current.sessions;
         self.events = current.events;
         self.audit = current.audit;
@@ -102,7 +102,7 @@ impl NetworkState {
         self.last_host = current.last_host.max(old.last_host);
         self.last_network = current.last_network.max(old.last_network);
         self.last_session = current.last_session.max(old.last_session);
-        let revision = self.bump();
+        let revision = self.raise_revision();
         let (pools, hosts) = (current.pools.values().cloned(), current.hosts.values().cloned());
         self.let_newcomers_leave(pools, hosts, revision);
         self.begin_timeline(epoch, TimelineCause::Restored { taken_at });
@@ -128,11 +128,11 @@ impl NetworkState {
     }
 
     /// Continues this state with one controller, after all others were permanently lost.
-    pub(super) fn recover(&mut self, survivor: NodeId, lost: &BTreeSet<NodeId>) -> Applied {
-        let epoch = next_timeline(self.epoch)?;
+    pub(super) fn recover(&mut self, survivor: NodeId, lost: &BTreeSet<NodeId>) -> ApplyResult {
+        let epoch = first_epoch_of_next_timeline(self.epoch)?;
         self.epoch_holder = None;
-        self.membership.survived_by(lost.iter().copied().filter(|node| *node != survivor));
-        self.bump();
+        self.membership.retire_lost(lost.iter().copied().filter(|node| *node != survivor));
+        self.raise_revision();
         self.begin_timeline(epoch, TimelineCause::Recovered { survivor });
         Ok(Effect::Done)
     }
@@ -148,7 +148,7 @@ impl NetworkState {
         if self.level >= FeatureLevel::EVENTS_BY_TIMELINE {
             self.last_event = self.last_event.max(self.timeline().saturating_mul(EVENTS_PER_TIMELINE));
         }
-        self.record(EventKind::TimelineBegun { epoch, cause });
+        self.record_event(EventKind::TimelineBegun { epoch, cause });
     }
 
     /// Adds the hosts that a restored backup lacks as leaving, with their pools, so that their rows are
@@ -168,7 +168,7 @@ impl NetworkState {
         for pool in pools {
             let has_newcomers = newcomers.iter().any(|host| host.pool == pool.id);
             if has_newcomers && !self.pools.contains_key(&pool.id) && !self.is_same_pool_known(&pool) {
-                self.pools.insert(pool.id, leaving(pool));
+                self.pools.insert(pool.id, as_leaving_pool(pool));
             }
         }
         for mut host in newcomers {
@@ -196,7 +196,7 @@ impl NetworkState {
 
 /// The record of a pool that a restored backup lacks. A XAPI pool is deleted with its last host. A static
 /// pool stays until an operator removes it.
-fn leaving(mut pool: Pool) -> Pool {
+fn as_leaving_pool(mut pool: Pool) -> Pool {
     pool.bfd_multipliers.clear();
     if let Management::Xapi(xapi) = &mut pool.management {
         xapi.is_leaving = true;
@@ -205,7 +205,7 @@ fn leaving(mut pool: Pool) -> Pool {
 }
 
 /// The first epoch of the timeline after the one that contains `epoch`.
-pub(super) fn next_timeline(epoch: u64) -> Result<u64, Refusal> {
+pub(super) fn first_epoch_of_next_timeline(epoch: u64) -> Result<u64, Refusal> {
     let next = (epoch / EPOCHS_PER_TIMELINE).checked_add(1);
     let first = next.and_then(|next| next.checked_mul(EPOCHS_PER_TIMELINE));
     first.ok_or_else(|| super::exhausted("epoch"))

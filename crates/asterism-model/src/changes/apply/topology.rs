@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Applied;
+use super::ApplyResult;
 use crate::{
     base::{
         id::{HostId, NetworkId, PoolId},
@@ -26,7 +26,7 @@ impl NetworkState {
         epoch: u64,
         based_on: u64,
         changes: &BTreeMap<NetworkId, TopologyPlan>,
-    ) -> Applied {
+    ) -> ApplyResult {
         self.require_epoch(epoch)?;
         if based_on != self.revision {
             return Err(Refusal::StalePlan { based_on, revision: self.revision });
@@ -38,7 +38,7 @@ impl NetworkState {
         if adopted.is_empty() {
             return Ok(Effect::Done);
         }
-        let revision = self.bump();
+        let revision = self.raise_revision();
         for (id, topology) in adopted {
             let after = Topology { revision, ..topology };
             let before = self.topologies.insert(id, after.clone());
@@ -195,7 +195,7 @@ impl NetworkState {
         let others = u32::try_from(self.members_of(id).skip(1).count()).unwrap_or(u32::MAX);
         let shared = is_trunk(id).then_some(SharedEvent { trunk: id, others });
         for event in events {
-            self.record_shared(event, shared);
+            self.record_event_with_trunk(event, shared);
         }
     }
 

@@ -7,13 +7,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::MIN_MTU;
 use crate::{
-    base::{id::NetworkId, short_ids::MAX_ID},
+    base::{
+        id::{NetworkId, PoolId},
+        name::Name,
+        short_ids::MAX_ID,
+    },
     state::{
         NetworkState,
         networks::{
+            encryption::Authentication,
             gateway::Gateway,
-            network::PrivateNetwork,
-            trunk::{FIRST_ID, TunnelMode, block_of},
+            network::{Detection, Encapsulation, PoolAttachment, PrivateNetwork, Resilience, Shape},
+            trunk::{FIRST_TRUNK_ID, TunnelMode, block_of},
         },
     },
 };
@@ -21,8 +26,8 @@ use crate::{
 impl NetworkState {
     /// Puts each network into the right trunk or into none, and deletes the trunks without members. The
     /// networks with ids above `last_known` were created by the current operation.
-    pub(super) fn regroup(&mut self, last_known: u32) {
-        if self.is_grouped() {
+    pub(super) fn regroup_trunks(&mut self, last_known: u32) {
+        if self.trunks_match_networks() {
             return;
         }
         let networks = self.networks.clone();
@@ -60,7 +65,7 @@ impl NetworkState {
     }
 
     /// Whether each network is in the right trunk or in none, and each trunk has members.
-    pub(crate) fn is_grouped(&self) -> bool {
+    pub(crate) fn trunks_match_networks(&self) -> bool {
         let mut oldest = BTreeMap::new();
         let all_fit = self.networks.values().all(|network| {
             let Some(id) = network.trunk else { return network.tunnels == TunnelMode::Own };
@@ -82,10 +87,10 @@ impl NetworkState {
             known.filter(|it| settings(it) == settings(oldest)).map_or(self.revision, |it| it.revision);
         let id = id.unwrap_or_else(|| {
             // No trunk has had the number of a new network.
-            let mut number = if oldest.id.0 > last_known { oldest.id } else { self.take_number() };
-            let id = |number: NetworkId| NetworkId(FIRST_ID + number.0 % (MAX_ID - FIRST_ID));
+            let mut number = if oldest.id.0 > last_known { oldest.id } else { self.take_spare_id() };
+            let id = |number: NetworkId| NetworkId(FIRST_TRUNK_ID + number.0 % (MAX_ID - FIRST_TRUNK_ID));
             while self.trunks.contains_key(&id(number)) {
-                number = self.take_number();
+                number = self.take_spare_id();
             }
             id(number)
         });
@@ -114,14 +119,14 @@ impl NetworkState {
     /// Puts a network into a trunk, or gives it its own tunnels and a new VNI if `trunk` is `None`.
     fn move_network(&mut self, id: NetworkId, trunk: Option<NetworkId>) {
         // A host that missed changes may still have the network's earlier tunnels, in another shape.
-        let vni_number = trunk.is_none().then(|| self.take_number());
+        let vni_number = trunk.is_none().then(|| self.take_spare_id());
         if let Some(network) = self.networks.get_mut(&id).filter(|network| network.trunk != trunk) {
             (network.trunk, network.vni_number, network.revision) = (trunk, vni_number, self.revision);
         }
     }
 
     /// Uses up a network id that no network will have, to derive a trunk's id or a VNI from it.
-    fn take_number(&mut self) -> NetworkId {
+    fn take_spare_id(&mut self) -> NetworkId {
         self.last_network = self.last_network.saturating_add(1);
         NetworkId(self.last_network)
     }
@@ -136,8 +141,30 @@ impl PrivateNetwork {
 }
 
 /// Everything that decides about a network's tunnels and centers.
-fn settings(network: &PrivateNetwork) -> impl Ord {
-    let PrivateNetwork { pools, preferred_pool, encapsulation, shape, resilience, detection, .. } = network;
-    let gateway_pool = network.gateway.as_ref().map(|gateway| &gateway.pool);
-    (pools, preferred_pool, encapsulation, shape, resilience, detection, network.ipsec(), gateway_pool)
+///
+/// No field matters more than another, but the order of the fields must stay: groups of networks get their
+/// trunks in this order, so it decides the ids of new trunks, on which all replicas must agree.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct TunnelSettings<'a> {
+    pools: &'a BTreeMap<PoolId, PoolAttachment>,
+    preferred_pool: Option<PoolId>,
+    encapsulation: Encapsulation,
+    shape: Shape,
+    resilience: Resilience,
+    detection: Detection,
+    ipsec: Option<Authentication>,
+    gateway_pool: Option<&'a Name>,
+}
+
+fn settings(network: &PrivateNetwork) -> TunnelSettings<'_> {
+    TunnelSettings {
+        pools: &network.pools,
+        preferred_pool: network.preferred_pool,
+        encapsulation: network.encapsulation,
+        shape: network.shape,
+        resilience: network.resilience,
+        detection: network.detection,
+        ipsec: network.ipsec(),
+        gateway_pool: network.gateway.as_ref().map(|gateway| &gateway.pool),
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::Applied;
+use super::ApplyResult;
 use crate::{
     base::{
         id::{NetworkId, PoolId},
@@ -33,7 +33,7 @@ use crate::{
 
 /// How many deleted networks the state remembers. Each stays in all snapshots with its settings and its
 /// firewall. An export can restore networks that the state has forgotten.
-const MAX_DELETED: usize = 256;
+const MAX_DELETED_NETWORKS: usize = 256;
 
 impl NetworkState {
     /// Whether the feature level allows restoring networks, and keeping hosts and pools that are leaving.
@@ -52,7 +52,7 @@ impl NetworkState {
         if let Some(topology) = self.topologies.get(&id) {
             (deleted.wiring, deleted.temporary_vni) = (topology.wiring, topology.temporary_vni);
         }
-        if self.deleted.len() >= MAX_DELETED {
+        if self.deleted.len() >= MAX_DELETED_NETWORKS {
             self.deleted.remove(0);
         }
         self.deleted.push(deleted);
@@ -104,7 +104,7 @@ impl NetworkState {
         DeletedNetwork { spec, firewall: None, ..deleted.clone() }
     }
 
-    pub(super) fn restore_network(&mut self, name: &Name, from: Option<&DeletedNetwork>) -> Applied {
+    pub(super) fn restore_network(&mut self, name: &Name, from: Option<&DeletedNetwork>) -> ApplyResult {
         let is_restored = |it: &DeletedNetwork| self.networks.contains_key(&it.identity.id);
         if self.network_named(name).is_some() || from.is_some_and(is_restored) {
             return Err(Refusal::NetworkNotDeleted { name: name.clone() });
@@ -135,7 +135,7 @@ impl NetworkState {
         next.topologies
             .extend(self.conversion_of(identity.id, &spec).map(|topology| (identity.id, topology)));
         next.deleted.retain(|deleted| deleted.identity.id != identity.id);
-        next.record(EventKind::NetworkRestored { network: name.clone() });
+        next.record_event(EventKind::NetworkRestored { network: name.clone() });
         *self = next;
         Ok(Effect::Network(identity.id))
     }
@@ -157,19 +157,19 @@ impl NetworkState {
 
     /// Cancels the removal of a host, and replaces its record. Networks may have changed meanwhile, so a
     /// static host is checked like a new one.
-    pub(super) fn keep_host(&mut self, mut host: Host, standing: Standing) -> Applied {
+    pub(super) fn keep_host(&mut self, mut host: Host, standing: Standing) -> ApplyResult {
         self.check_not_leaving(host.pool)?;
         if host.xapi.is_none() {
             self.check_endpoint(&host.ovsdb, Some(host.id))?;
             self.check_transports(&host.transports, Some(host.id))?;
             self.check_fit_of_newcomer(&host)?;
-            self.check_room_for(&host)?;
+            self.check_room_in_meshes(&host)?;
         }
         let (id, HostRef { pool, host: name }) = (host.id, self.host_ref(&host));
         host.set_standing(standing, self.level);
-        host.revision = self.bump();
+        host.revision = self.raise_revision();
         self.hosts.insert(id, host);
-        self.record(EventKind::HostStandingChanged { pool, host: name, standing });
+        self.record_event(EventKind::HostStandingChanged { pool, host: name, standing });
         Ok(Effect::Host(id))
     }
 
@@ -180,9 +180,9 @@ impl NetworkState {
 
     /// Cancels the removal of a pool. An XCP-ng pool gets all its hosts back. The hosts of a static pool must
     /// be kept one by one.
-    pub(super) fn keep_pool(&mut self, id: PoolId) -> Applied {
-        let revision = self.bump();
-        self.record(EventKind::PoolKept { pool: self.pool_name(id) });
+    pub(super) fn keep_pool(&mut self, id: PoolId) -> ApplyResult {
+        let revision = self.raise_revision();
+        self.record_event(EventKind::PoolKept { pool: self.pool_name(id) });
         let Some(pool) = self.pools.get_mut(&id) else { return Ok(Effect::Done) };
         pool.is_removed = false;
         if let Management::Xapi(xapi) = &mut pool.management {

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use super::Applied;
+use super::ApplyResult;
 use crate::{
     base::{
         id::{HostId, PoolId},
@@ -24,7 +24,7 @@ use crate::{
 const MAX_OPENINGS: usize = 16_384;
 
 /// The parts of the state before an operation that are needed to update [`Unseen`] after it.
-pub(super) struct Before {
+pub(super) struct StateBefore {
     timeline: u64,
     last_host: u32,
     /// The number of hosts.
@@ -35,7 +35,7 @@ pub(super) struct Before {
     intent: Option<NetworkState>,
 }
 
-impl Before {
+impl StateBefore {
     /// `None` below the feature level that records openings.
     pub(super) fn of(state: &NetworkState, operation: &Operation) -> Option<Self> {
         let may_close = matches!(
@@ -62,7 +62,7 @@ impl Before {
 }
 
 impl NetworkState {
-    pub(super) fn record_seen(&mut self, seen: &Seen) -> Applied {
+    pub(super) fn record_seen(&mut self, seen: &Seen) -> ApplyResult {
         self.require_epoch(seen.epoch)?;
         self.unseen.hosts.retain(|host| !seen.answered.contains(host));
         self.unseen.close(|number, host| seen.closed.get(&number).is_some_and(|it| it.contains(host)));
@@ -71,7 +71,7 @@ impl NetworkState {
 
     /// Updates [`Unseen`] after an operation. New hosts are listed as not yet answered, and each removed way
     /// gets an opening. Openings end for hosts that were forgotten, and for ways that are wanted again.
-    pub(super) fn follow_unseen(&mut self, before: Before) {
+    pub(super) fn update_unseen(&mut self, before: StateBefore) {
         let mut restored = Shared::default();
         if self.timeline() != before.timeline {
             restored = std::mem::replace(&mut self.unseen, before.unseen);

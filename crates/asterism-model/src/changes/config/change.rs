@@ -54,13 +54,13 @@ pub fn changes<'a>(
     resources: impl IntoIterator<Item = &'a Resource>,
 ) -> Vec<Change> {
     let resources = Vec::from_iter(resources);
-    let states = States::new(state, next, &resources);
+    let states = StatePair::new(state, next, &resources);
     resources.into_iter().map(|resource| states.change(resource)).collect()
 }
 
 /// All differences between two states. One name may stand for another network in each.
 pub fn all_changes(state: &NetworkState, next: &NetworkState) -> Vec<Change> {
-    let states = States::new(state, next, &[&Resource::Cluster]);
+    let states = StatePair::new(state, next, &[&Resource::Cluster]);
     let (mut others, mut networks) = (BTreeSet::from([Resource::Settings]), BTreeMap::new());
     for (all, state) in [(&states.before, state), (&states.after, next)] {
         others.extend(all.pools.iter().map(|pool| Resource::Pool(pool.name.clone())));
@@ -75,14 +75,14 @@ pub fn all_changes(state: &NetworkState, next: &NetworkState) -> Vec<Change> {
 }
 
 /// The states before and after a change, each with its configuration.
-struct States<'a> {
+struct StatePair<'a> {
     state: &'a NetworkState,
     next: &'a NetworkState,
     before: Configuration,
     after: Configuration,
 }
 
-impl<'a> States<'a> {
+impl<'a> StatePair<'a> {
     fn new(state: &'a NetworkState, next: &'a NetworkState, resources: &[&Resource]) -> Self {
         let [before, after] = [state, next].map(|it| Configuration::covering(it, resources.iter().copied()));
         Self { state, next, before, after }

@@ -17,19 +17,19 @@ use crate::{
 };
 
 /// The most characters that are shown of one value. A value may be a whole certificate.
-const MAX_VALUE: usize = 80;
+const MAX_VALUE_CHARS: usize = 80;
 /// The most fields that a line lists; the others are only counted. Events and audit entries store the line,
 /// so a higher limit would enlarge the state.
 const MAX_FIELDS: usize = 12;
 
 /// A resource as it was before an operation.
-pub(crate) struct Before {
+pub(crate) struct ResourceBefore {
     resource: Resource,
     value: Option<Value>,
     policy: Option<Shared<Policy>>,
 }
 
-impl Before {
+impl ResourceBefore {
     /// `None` if no difference is recorded for the operation.
     pub fn of(state: &NetworkState, operation: &Operation) -> Option<Self> {
         if state.level < FeatureLevel::DIFFERENCES {
@@ -64,7 +64,7 @@ impl Before {
         let listed = fields.iter().take(MAX_FIELDS).map(|FieldChange { field, before, after }| {
             let [before, after] =
                 [before, after].map(|value| words::value(field, value.as_deref().unwrap_or("none")));
-            format!("{} {before:.MAX_VALUE$} -> {after:.MAX_VALUE$}", words::field(field))
+            format!("{} {before:.MAX_VALUE_CHARS$} -> {after:.MAX_VALUE_CHARS$}", words::field(field))
         });
         let more = (fields.len() > MAX_FIELDS).then(|| format!("and {} more", fields.len() - MAX_FIELDS));
         Vec::from_iter(listed.chain(more)).join(", ")

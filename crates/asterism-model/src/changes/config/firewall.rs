@@ -88,7 +88,7 @@ pub(super) fn changes(before: Option<&Shared<Policy>>, after: Option<&Shared<Pol
         return Vec::new();
     }
     let both = [before, after].map(|policy| policy.map(|it| &**it));
-    let mut changes = Changes(Vec::new());
+    let mut changes = PolicyDifferences(Vec::new());
     changes.add("mode", both.map(|it| Some(it?.mode.to_string())));
     changes.add("default", both.map(|it| Some(it?.default.to_string())));
     changes.add("fail", both.map(|it| Some(it?.fail.to_string())));
@@ -115,9 +115,9 @@ pub(super) fn changes(before: Option<&Shared<Policy>>, after: Option<&Shared<Pol
 }
 
 /// Collects the differences between two policies.
-struct Changes(Vec<FieldChange>);
+struct PolicyDifferences(Vec<FieldChange>);
 
-impl Changes {
+impl PolicyDifferences {
     fn add(&mut self, field: &str, [before, after]: [Option<String>; 2]) {
         if before != after {
             self.0.push(FieldChange { field: format!("firewall.{field}"), before, after });

@@ -13,9 +13,9 @@ use crate::{
     },
 };
 
-const REBUILT: &str = "traffic pauses while tunnels are rebuilt";
-const MOVED: &str = "traffic pauses for less than 1 s while the network moves to other tunnels";
-const MOVED_TO_NEW: &str = "traffic pauses for up to 3 s while the network moves to new tunnels";
+const PAUSE_FOR_REBUILD: &str = "traffic pauses while tunnels are rebuilt";
+const PAUSE_FOR_MOVE: &str = "traffic pauses for less than 1 s while the network moves to other tunnels";
+const PAUSE_FOR_NEW_TUNNELS: &str = "traffic pauses for up to 3 s while the network moves to new tunnels";
 
 /// One effect on a group of VMs.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,15 +30,9 @@ pub struct Impact {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Scope {
     /// The VMs on a network, in one pool or in all.
-    Network {
-        network: NetworkId,
-        pool: Option<PoolId>,
-    },
+    Network { network: NetworkId, pool: Option<PoolId> },
     /// The VMs that run on these hosts of a network.
-    Hosts {
-        network: NetworkId,
-        hosts: BTreeSet<HostId>,
-    },
+    Hosts { network: NetworkId, hosts: BTreeSet<HostId> },
     /// The VMs that are still attached to deleted networks. If there are none, there is no impact.
     Deleted(Vec<NetworkId>),
     /// All VMs on one host.
@@ -64,7 +58,7 @@ pub(super) fn of_network(
         match new.pools.get(pool) {
             None => impacts.push(lost(Some(pool))),
             Some(new) if new.transport != attachment.transport => {
-                impacts.push(impact(Some(pool), REBUILT, false))
+                impacts.push(impact(Some(pool), PAUSE_FOR_REBUILD, false))
             }
             Some(_) => {}
         }
@@ -74,7 +68,7 @@ pub(super) fn of_network(
     }
     if old.trunk != new.trunk {
         let are_running = new.trunk.is_some_and(|trunk| state.topologies.contains_key(&trunk));
-        impacts.push(impact(None, if are_running { MOVED } else { MOVED_TO_NEW }, false));
+        impacts.push(impact(None, if are_running { PAUSE_FOR_MOVE } else { PAUSE_FOR_NEW_TUNNELS }, false));
     } else if old.shape != new.shape {
         impacts.push(impact(None, "traffic pauses briefly twice during the conversion", false));
     }
@@ -154,5 +148,5 @@ pub(super) fn of_host(old: &HostConfig, new: Option<&HostConfig>) -> Option<Impa
     };
     let mut kept = old.transports.iter().filter_map(|(name, old)| Some((old, new.transports.get(name)?)));
     let has_new_address = kept.any(|(old, new)| (old.address, old.outside) != (new.address, new.outside));
-    has_new_address.then(|| Impact { scope, text: REBUILT.into(), disconnects: false })
+    has_new_address.then(|| Impact { scope, text: PAUSE_FOR_REBUILD.into(), disconnects: false })
 }

@@ -20,7 +20,7 @@ pub use crate::state::requests::batch::{Batch, Precondition, Step};
 pub use crate::state::requests::identity::{AdoptionIdentity, Identity, NetworkIdentity};
 pub use crate::state::requests::resource::Resource;
 pub use change::{Action, Change, FieldChange, all_changes, changes};
-pub(crate) use difference::Before;
+pub(crate) use difference::ResourceBefore;
 pub use firewall::FirewallConfig;
 pub use impact::{Impact, Scope};
 pub use plan::{ConfigError, Plan, Prune, Request, TestedAccess, plan};

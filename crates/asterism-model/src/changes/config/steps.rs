@@ -50,7 +50,7 @@ enum Phase {
 }
 
 /// Collects the steps for a request, by phase.
-struct Steps<'a> {
+struct StepCollector<'a> {
     state: &'a NetworkState,
     request: &'a Request,
     phases: BTreeMap<Phase, Vec<Step>>,
@@ -64,7 +64,7 @@ pub(super) fn steps(
     request: &Request,
     removed: BTreeSet<Resource>,
 ) -> Result<Vec<Step>, ConfigError> {
-    let mut steps = Steps { state, request, phases: BTreeMap::new(), removed };
+    let mut steps = StepCollector { state, request, phases: BTreeMap::new(), removed };
     if let Some(secret) = request.tunnel_secret.clone() {
         steps.push(Phase::Cluster, &Resource::Cluster, Operation::TurnTunnelKeys { secret, is_first: true });
     }
@@ -77,7 +77,7 @@ pub(super) fn steps(
     Ok(steps.phases.into_values().flatten().collect())
 }
 
-impl Steps<'_> {
+impl StepCollector<'_> {
     fn push(&mut self, phase: Phase, resource: &Resource, operation: Operation) {
         self.phases.entry(phase).or_default().push(Step { resource: resource.clone(), operation });
     }

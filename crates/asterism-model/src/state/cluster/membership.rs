@@ -75,36 +75,19 @@ pub enum MemberRole {
 #[serde(rename_all = "snake_case")]
 pub enum MemberChange {
     /// Invites a node, or changes the role of an invited one.
-    Invite {
-        node: NodeId,
-        invitation: Invitation,
-    },
+    Invite { node: NodeId, invitation: Invitation },
     /// An invited node has reached its role.
-    Join {
-        node: NodeId,
-    },
+    Join { node: NodeId },
     /// Retires the node's id, and withdraws its invitation.
-    Retire {
-        node: NodeId,
-    },
+    Retire { node: NodeId },
     /// Forbids the node to lead.
-    Drain {
-        node: NodeId,
-    },
+    Drain { node: NodeId },
     /// Lets the node lead again.
-    Undrain {
-        node: NodeId,
-    },
+    Undrain { node: NodeId },
     /// The node has lost acknowledged data. It must leave consensus, and rejoin with an empty data directory.
-    Renew {
-        node: NodeId,
-        invitation: Invitation,
-    },
+    Renew { node: NodeId, invitation: Invitation },
     /// The node has left consensus. From now on, only this new data directory is accepted.
-    Readmit {
-        node: NodeId,
-        directory: DirectoryId,
-    },
+    Readmit { node: NodeId, directory: DirectoryId },
 }
 
 impl MemberChange {
@@ -262,7 +245,7 @@ impl Membership {
 
     /// Prepares a recovery: retires the `lost` members and all nodes that are joining or rejoining, and ends
     /// all drains.
-    pub(crate) fn survived_by(&mut self, lost: impl IntoIterator<Item = NodeId>) {
+    pub(crate) fn retire_lost(&mut self, lost: impl IntoIterator<Item = NodeId>) {
         self.retired.extend(lost);
         let invited = std::mem::take(&mut self.invited);
         self.retired.extend(invited.into_keys());
@@ -271,7 +254,7 @@ impl Membership {
     }
 
     /// Also retires the ids that another timeline has retired, except those of the current `members`.
-    pub(crate) fn inherit(&mut self, other: &Self, members: &BTreeSet<NodeId>) {
+    pub(crate) fn inherit_retired(&mut self, other: &Self, members: &BTreeSet<NodeId>) {
         self.retired.extend(other.retired.difference(members));
     }
 }

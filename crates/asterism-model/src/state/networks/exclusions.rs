@@ -88,7 +88,7 @@ const fn exclude(option: NetworkOption, other: NetworkOption, why: &'static str)
 
 /// What a network's options are checked against: only its own settings, or also one of its hosts or pools.
 #[derive(Clone, Copy)]
-pub(crate) enum Part<'a> {
+pub(crate) enum CheckedPart<'a> {
     Settings,
     Host(&'a Host),
     Pool(&'a Pool),
@@ -96,8 +96,8 @@ pub(crate) enum Part<'a> {
 
 impl NetworkOption {
     /// Whether the network, or the given host or pool, has this option.
-    fn is_used(self, network: &PrivateNetwork, part: Part<'_>) -> bool {
-        let transport = if let Part::Host(host) = part { network.transport_of(host) } else { None };
+    fn is_used(self, network: &PrivateNetwork, part: CheckedPart<'_>) -> bool {
+        let transport = if let CheckedPart::Host(host) = part { network.transport_of(host) } else { None };
         match self {
             Self::SharedTunnels => network.tunnels == TunnelMode::Shared,
             Self::FixedVni => network.requested_vni.is_some(),
@@ -111,7 +111,7 @@ impl NetworkOption {
                 network.encapsulation == Encapsulation::Gre
                     && transport.is_some_and(|transport| transport.address.is_ipv6())
             }
-            Self::XapiPool => matches!(part, Part::Pool(pool) if pool.xapi().is_some()),
+            Self::XapiPool => matches!(part, CheckedPart::Pool(pool) if pool.xapi().is_some()),
         }
     }
 }
@@ -119,7 +119,7 @@ impl NetworkOption {
 impl NetworkState {
     /// Whether the network's other settings allow shared tunnels.
     pub fn can_share(&self, network: &PrivateNetwork) -> bool {
-        self.exclusion(NetworkOption::SharedTunnels, network, Part::Settings).is_none()
+        self.exclusion(NetworkOption::SharedTunnels, network, CheckedPart::Settings).is_none()
     }
 
     /// Refuses a network that has this option, and another one that excludes it.
@@ -127,19 +127,19 @@ impl NetworkState {
         &self,
         option: NetworkOption,
         network: &PrivateNetwork,
-        part: Part<'_>,
+        part: CheckedPart<'_>,
     ) -> Result<(), Refusal> {
         let found = self.exclusion(option, network, part).filter(|_| option.is_used(network, part));
         let Some(&Exclusion { other, why, .. }) = found else { return Ok(()) };
         let (encapsulation, network) = (network.encapsulation, network.name.clone());
         Err(match (option, other, part) {
-            (_, NetworkOption::Nat, Part::Host(host)) => {
+            (_, NetworkOption::Nat, CheckedPart::Host(host)) => {
                 Refusal::NatNotEncrypted { network, host: self.host_ref(host) }
             }
-            (_, NetworkOption::GreOverIpv6, Part::Host(host)) => {
+            (_, NetworkOption::GreOverIpv6, CheckedPart::Host(host)) => {
                 Refusal::GreOverIpv6NotEncrypted { network, host: self.host_ref(host) }
             }
-            (_, NetworkOption::XapiPool, Part::Pool(pool)) => {
+            (_, NetworkOption::XapiPool, CheckedPart::Pool(pool)) => {
                 Refusal::EncapsulationUnknownToXapi { pool: pool.name.clone(), encapsulation }
             }
             (NetworkOption::Encryption, ..) => Refusal::AdoptedNotEncrypted { network },
@@ -154,7 +154,7 @@ impl NetworkState {
         &self,
         option: NetworkOption,
         network: &PrivateNetwork,
-        part: Part<'_>,
+        part: CheckedPart<'_>,
     ) -> Option<&Exclusion> {
         EXCLUSIONS.iter().find(|row| {
             row.option == option && (row.holds_at)(self.level) && row.other.is_used(network, part)

@@ -24,7 +24,7 @@ pub const TAG_OVERHEAD: u16 = 4;
 pub const MAC_TABLE_SIZE: u32 = 65_536;
 /// The lowest id of a trunk: `z0000` in base 36. The ids of networks are below it. VNIs follow ids, so the
 /// VNIs of trunks differ from those of networks too.
-pub(crate) const FIRST_ID: u32 = 35 * 36_u32.pow(4);
+pub(crate) const FIRST_TRUNK_ID: u32 = 35 * 36_u32.pow(4);
 
 /// Whether a network has tunnels of its own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
@@ -50,7 +50,7 @@ pub struct SharedEvent {
 
 /// Whether the id is in the range of trunks. The trunk need not exist.
 pub fn is_trunk(id: NetworkId) -> bool {
-    (FIRST_ID..=MAX_ID).contains(&id.0)
+    (FIRST_TRUNK_ID..=MAX_ID).contains(&id.0)
 }
 
 /// A network's VLAN tag in any trunk. All members of a trunk, also former ones, are in one block of 4,094

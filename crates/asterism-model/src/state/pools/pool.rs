@@ -180,7 +180,7 @@ impl Transport {
 
     /// The address in which two hosts' transports conflict, if any. Behind different NATs, inside addresses
     /// may repeat.
-    pub(crate) fn shared_with(&self, other: &Self) -> Option<IpAddr> {
+    pub(crate) fn conflicting_address(&self, other: &Self) -> Option<IpAddr> {
         let taken = |one: &Self, other: &Self| {
             Some(one.reached_at()).filter(|it| [other.address, other.reached_at()].contains(it))
         };

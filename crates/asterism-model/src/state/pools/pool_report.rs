@@ -73,7 +73,7 @@ impl PoolAuthority {
 
 impl XapiPool {
     /// Records a report, and returns whether it changed anything.
-    pub(crate) fn learn(&mut self, report: PoolReport, now: Timestamp) -> bool {
+    pub(crate) fn record_report(&mut self, report: PoolReport, now: Timestamp) -> bool {
         match report {
             PoolReport::TrustsCluster(ours) => {
                 if let Some(known) = &mut self.authority {

@@ -22,14 +22,14 @@ use crate::state::{
 pub const MAX_AUDIT: usize = 2000;
 
 /// How many steps of a batch get their own entry, so that one batch can't displace the whole trail.
-pub(crate) const MAX_STEPS: usize = MAX_AUDIT / 4;
+pub(crate) const MAX_AUDITED_STEPS: usize = MAX_AUDIT / 4;
 
 /// The maximum length of an entry's details or refusal, in bytes. A longer text is cut and ends in an
 /// ellipsis. Together with [`MAX_AUDIT`], this limits the trail's share of a snapshot.
-const MAX_TEXT: usize = 400;
+const MAX_TEXT_BYTES: usize = 400;
 
 /// Fields without interest for an auditor, or with secrets that must not be shown even encrypted.
-const LEFT_OUT: [&str; 5] = ["password", "secret", "secrets", "key", "psk"];
+const OMITTED_FIELDS: [&str; 5] = ["password", "secret", "secrets", "key", "psk"];
 
 /// One change, or one that was refused.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,13 +74,13 @@ impl AuditResult {
 }
 
 /// An operation as the text of an audit entry: its name, subject and fields.
-pub(crate) struct Described {
+pub(crate) struct OperationText {
     pub operation: String,
     pub subject: String,
     pub details: String,
 }
 
-impl Described {
+impl OperationText {
     /// Describes an operation by its stored form, so that a new operation needs no code here.
     pub fn of(operation: &Operation) -> Self {
         let (name, mut fields) = match serde_json::to_value(operation) {
@@ -106,7 +106,7 @@ impl Described {
             *counts.entry(name).or_default() += 1;
         }
         let details = cut(Value::from_iter(counts).to_string());
-        entries.truncate(if matches!(reply, Reply::Applied { .. }) { MAX_STEPS } else { 0 });
+        entries.truncate(if matches!(reply, Reply::Applied { .. }) { MAX_AUDITED_STEPS } else { 0 });
         entries.insert(0, Self { operation: "apply_configuration".into(), subject: String::new(), details });
         entries
     }
@@ -124,11 +124,11 @@ fn subject(fields: &Value) -> String {
     network.or(host).or(rest).unwrap_or_default()
 }
 
-/// Removes the fields of [`LEFT_OUT`] and all null fields, at any depth.
+/// Removes the fields of [`OMITTED_FIELDS`] and all null fields, at any depth.
 fn leave_out(value: &mut Value) {
     match value {
         Value::Object(fields) => {
-            fields.retain(|name, field| !LEFT_OUT.contains(&name.as_str()) && !field.is_null());
+            fields.retain(|name, field| !OMITTED_FIELDS.contains(&name.as_str()) && !field.is_null());
             fields.values_mut().for_each(leave_out);
         }
         Value::Array(items) => items.iter_mut().for_each(leave_out),
@@ -136,10 +136,10 @@ fn leave_out(value: &mut Value) {
     }
 }
 
-/// Cuts a text to [`MAX_TEXT`] bytes, and marks the cut with an ellipsis.
+/// Cuts a text to [`MAX_TEXT_BYTES`] bytes, and marks the cut with an ellipsis.
 fn cut(mut text: String) -> String {
-    if text.len() > MAX_TEXT {
-        let end = (0..=MAX_TEXT).rev().find(|end| text.is_char_boundary(*end)).unwrap_or(0);
+    if text.len() > MAX_TEXT_BYTES {
+        let end = (0..=MAX_TEXT_BYTES).rev().find(|end| text.is_char_boundary(*end)).unwrap_or(0);
         text.truncate(end);
         text.push('…');
     }

@@ -20,7 +20,7 @@ use crate::{
 
 /// The most bytes of text in each list of observations; beyond it, the oldest are dropped. A higher limit
 /// would keep more observations, and enlarge each snapshot.
-pub(crate) const MAX_BYTES: usize = 1 << 20;
+pub(crate) const MAX_OBSERVATION_BYTES: usize = 1 << 20;
 
 /// The current outages, and the recent observations about outages and VMs.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -139,7 +139,7 @@ impl NetworkState {
                 list.push_back(Arc::new(Recorded { sequence: self.last_event, at: self.clock, observation }));
             }
             let mut bytes: usize = list.iter().map(|it| it.observation.bytes()).sum();
-            while list.len() > MAX_EVENTS || bytes > MAX_BYTES {
+            while list.len() > MAX_EVENTS || bytes > MAX_OBSERVATION_BYTES {
                 bytes -= list.pop_front().map_or(bytes, |oldest| oldest.observation.bytes());
             }
         }

@@ -56,7 +56,7 @@ impl Scalar for bool {
 
 /// Reads a scalar, and null as `None`.
 pub(crate) fn optional<'de, D: Deserializer<'de>, T: Scalar>(deserializer: D) -> Result<Option<T>, D::Error> {
-    let Some(text) = deserializer.deserialize_any(Text(T::EXPECTED))? else { return Ok(None) };
+    let Some(text) = deserializer.deserialize_any(ScalarTextVisitor(T::EXPECTED))? else { return Ok(None) };
     let invalid = || Error::custom(format_args!("`{text}` is not valid; expected {}", T::EXPECTED));
     T::read(&text).map(Some).ok_or_else(invalid)
 }
@@ -78,9 +78,9 @@ pub(crate) fn text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String,
 }
 
 /// Reads any scalar as its text, and null as `None`. The field describes the valid values.
-struct Text(&'static str);
+struct ScalarTextVisitor(&'static str);
 
-impl Visitor<'_> for Text {
+impl Visitor<'_> for ScalarTextVisitor {
     type Value = Option<String>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -92,7 +92,6 @@ impl ScenarioCommand {
         self.run_once(file, keep)
     }
 
-    /// Returns no events if the machine was too busy to finish the run.
     fn run_once(&self, file: &Path, keep: Option<&Path>) -> Result<Vec<Measured>> {
         let mut command = Command::new(std::env::current_exe().context("finding the current executable")?);
         command.args(["internal", "scenario"]).arg(file).args(self.long.then_some("--long"));
@@ -129,7 +128,7 @@ impl Once {
 }
 
 fn is_measured(run: &[Measured]) -> bool {
-    !run.is_empty() && run.iter().all(|event| event.not_measured.is_empty())
+    run.iter().all(|event| event.not_measured.is_empty())
 }
 
 fn read(file: &Path) -> Result<Scenario> {

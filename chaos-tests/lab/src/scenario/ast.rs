@@ -61,6 +61,8 @@ pub enum Verb {
     /// A VM on each host that has none yet, in the first network or in all.
     Vms {
         in_all: bool,
+        /// Otherwise half of them only answer.
+        all_send: bool,
     },
     /// Names the host that currently has a role.
     Let {
@@ -184,6 +186,9 @@ pub enum Promise {
     NoLoop,
     /// All roles are filled and all tunnels are up within this time from the start of the event.
     Settled { within: Duration },
+    /// The other promises have no verdict once BFD has failed between two live hosts. With fast detection, a
+    /// stall that is too short for the control pair causes that.
+    NothingAfterFlaps,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -120,7 +120,7 @@ fn verb(words: &mut Cursor<'_>, names: &Names) -> Parsed<Verb> {
     let verb = words.next("a statement")?;
     Ok(match verb.as_str() {
         "network" => network(words)?,
-        "vms" => Verb::Vms { in_all: words.take("all") },
+        "vms" => Verb::Vms { in_all: words.take("all"), all_send: words.take("sending") },
         "let" => {
             let name = words.next("a name")?;
             words.expect("=")?;
@@ -237,11 +237,16 @@ fn promise(words: &mut Cursor<'_>, names: &Names) -> Parsed<Promise> {
             Ok(Promise::BroadcastsOnce)
         }
         "no" => words.expect("loop").map(|()| Promise::NoLoop),
+        "nothing" => {
+            words.expect("after").and_then(|()| words.expect("flaps")).map(|()| Promise::NothingAfterFlaps)
+        }
         "settled" => {
             words.expect("within")?;
             Ok(Promise::Settled { within: time(&words.next("a time")?)? })
         }
-        other => Err(format!("`{other}`: expected gap, lost, rows, broadcasts, no loop or settled")),
+        other => Err(format!(
+            "`{other}`: expected gap, lost, rows, broadcasts, no loop, settled or nothing after flaps"
+        )),
     }
 }
 

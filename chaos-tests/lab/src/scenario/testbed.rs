@@ -59,6 +59,20 @@ impl Testbed {
         self.lab.running_hosts().map(Host::name).collect()
     }
 
+    /// How often BFD has changed its state on the tunnels of each live host to each other one.
+    pub(super) fn flaps(&self) -> Result<BTreeMap<[HostName; 2], u64>> {
+        let (living, mut flaps) = (self.living(), BTreeMap::new());
+        for (host, peer) in living.iter().flat_map(|host| living.iter().map(move |peer| (*host, *peer))) {
+            let find = format!("find Interface options:remote_ip=\"{}\"", peer.transport());
+            let states = self.lab.host(host)?.vsctl().run(&format!("--bare --columns=bfd_status {find}"))?;
+            let counts = states
+                .split_whitespace()
+                .filter_map(|pair| pair.strip_prefix("flap_count=")?.parse::<u64>().ok());
+            flaps.insert([host, peer], counts.sum());
+        }
+        Ok(flaps)
+    }
+
     /// Refreshes the roles if controllers run; otherwise keeps the last known ones.
     pub(super) fn look(&mut self) -> Result<()> {
         if self.controllers_run
@@ -91,7 +105,10 @@ impl Testbed {
     pub(super) fn take(&mut self, verb: &Verb) -> Result<()> {
         match verb {
             Verb::Network(words) => self.create(words),
-            Verb::Vms { in_all } => self.add_vms(*in_all),
+            Verb::Vms { in_all, all_send } => {
+                self.add_vms(*in_all)?;
+                if *all_send { Ok(()) } else { self.lab.silence_half_of_the_vms() }
+            }
             Verb::Let { name, who } => {
                 let host = self.host(who)?;
                 self.named.insert(name.clone(), host);
@@ -181,7 +198,7 @@ impl Testbed {
             let missing: Vec<VmSpec> = specs.filter(|spec| self.lab.vm(&spec.name).is_err()).collect();
             self.lab.add_vms(missing)?;
         }
-        self.lab.silence_half_of_the_vms()
+        Ok(())
     }
 
     fn apply_host_verb(&mut self, verb: HostVerb, host: HostName) -> Result<()> {

@@ -4,7 +4,7 @@
 //! ordered and stored. [`NetworkState`] is what the controllers agree on through Raft;
 //! [`NetworkState::apply`] is the only way to change it, and gives the same answer on every replica.
 //!
-//! Each folder imports only from those above it in this table, and never through this file.
+//! Each folder imports only from those before it in this table, and never through this file.
 //! `tests/layers.rs` checks that.
 //!
 //! | folder | content | start at |

@@ -1,7 +1,7 @@
 //! Elections, plans, targets, diffs, and the reconciler that applies them, as pure functions and state
 //! machines. Nothing here waits, connects or reads a clock; `asterismd` does the I/O.
 //!
-//! The folders follow the path of a decision. Each imports only from those above it in this table, and never
+//! The folders follow the path of a decision. Each imports only from those before it in this table, and never
 //! through this file. `tests/layers.rs` checks that.
 //!
 //! | folder | question | start at |
@@ -10,7 +10,7 @@
 //! | `layout` | which tunnels does the replicated state ask for? | [`links`] |
 //! | `evidence` | which hosts, tunnels and gateways work? | [`judge()`] |
 //! | `choices` | who should be center or standby? | [`plan()`] |
-//! | `rows` | what should each host and pool contain, and what differs? | [`target()`], [`diff()`] |
+//! | `rows` | what should each host's OVSDB and each pool's XAPI contain? | [`target()`], [`diff()`] |
 //! | `reconciler` | when is each change proposed or written? | [`Reconciler`] |
 //! | `diagnosis` | what is wrong, and which VMs suffer? | [`verify()`] |
 //!

@@ -76,6 +76,7 @@ pub struct LoadScore {
 /// since its gateway would be down; measured loss comes next, and mere lack of proof last.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Fitness {
+    /// The VLANs that the host cannot have. One that is only unproven does not count.
     missing_vlans: usize,
     health: Health,
     /// The proof of each VLAN that the host has, the best first.
@@ -88,6 +89,7 @@ struct Fitness {
 struct CandidateOrder<F> {
     /// The result of [`Election::fitness`].
     fitness: F,
+    /// Given by the caller. When a mesh becomes stars, it grows with the direct paths that the host lacks.
     penalty: usize,
     load: LoadScore,
 }
@@ -176,6 +178,7 @@ impl Election<'_> {
     /// Since when the host may be elected, or why it may not.
     pub fn eligibility(&self, host: &Host) -> Result<Tick, String> {
         if !host.is_eligible() {
+            // An operator drains a host with `asterctl host drain`. That is not the drain of a planned move.
             let is_by_pool = host.standing == Standing::Enabled;
             return Err(if is_by_pool { "disabled by its pool" } else { "drained" }.into());
         }

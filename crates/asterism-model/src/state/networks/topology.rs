@@ -176,12 +176,12 @@ pub struct Drain {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DrainExtent {
-    /// No host has left yet. Only older versions take this step.
+    /// No host has left yet. Only older releases of Asterism take this step.
     Announced,
     /// Only the center's own standby leaves.
     Standby,
-    /// All lower hosts leave. A root keeps only its standby, through which it stays joined to the other
-    /// hosts. A star-center no longer has a tunnel to its own standby.
+    /// All lower hosts leave, while their tunnels still exist. A root keeps only its standby, through which
+    /// it stays joined to the other hosts. A star-center no longer has a tunnel to its own standby.
     All,
     /// The host has no tunnels to lower hosts, except from the root to its standby, so its switch forgets the
     /// addresses it learned on them. A former center starts as standby in this state.
@@ -193,7 +193,8 @@ pub enum DrainExtent {
 pub struct NextPool {
     pub pool: PoolId,
     pub cause: Cause,
-    /// The hosts below the root and its standby are about to leave. Only older versions take this step.
+    /// The hosts below the root and its standby are about to leave. Only older releases of Asterism take this
+    /// step.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_announced: bool,
     /// Whether traffic is led away from the root and its standby. Only the link between the root and its
@@ -223,7 +224,7 @@ pub enum Cause {
     First,
     /// The operator prefers the new holder, and it is available.
     Preferred,
-    /// The previous holder was drained.
+    /// An operator or the pool has taken the previous holder out of service.
     Disabled,
     /// The previous holder was removed, or no longer takes part in the network.
     Removed,

@@ -5,7 +5,7 @@
 //! The state therefore records an *opening* for each removed *way* into a network, until the leader has seen
 //! that the hosts lack its rows. The state also lists the new hosts that have never answered.
 //!
-//! Waits, views and alarms read these records. No target depends on them.
+//! `--wait`, the output of `asterctl` and alarms read these records. No target depends on them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -57,6 +57,7 @@ pub enum Way {
 /// A leader's report that removes entries from [`Unseen`].
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Seen {
+    /// The epoch of the leader that reports.
     pub epoch: u64,
     /// The hosts that have answered for the first time.
     pub answered: BTreeSet<HostId>,

@@ -1,16 +1,14 @@
 //! Commands: the entries of the Raft log.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-    net::IpAddr,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+pub use super::arguments::{
+    HostChange, HostRef, HostSpec, NetworkChange, NetworkSpec, PoolAttachmentSpec, TransportChange,
+};
 use crate::{
     base::{
-        endpoint::OvsdbEndpoint,
         id::{ClusterId, HostId, NetworkId, NodeId, PoolId, SessionId, XapiUuid},
         name::{Name, TransportName},
     },
@@ -28,18 +26,14 @@ use crate::{
             adoption::AdoptionSpec,
             bfd_address::BfdSecret,
             deleted::DeletedNetwork,
-            encryption::{Authentication, Guard},
+            encryption::Guard,
             firewall::{FirewallChange, MemberReport},
             gateway::Gateway,
-            network::{Detection, Encapsulation, Resilience, Shape, Vni, is_default},
+            network::is_default,
             topology::TopologyPlan,
-            trunk::TunnelMode,
         },
         pools::{
-            inventory::PoolInventory,
-            pool::{Datapath, Transport, Uplinks},
-            pool_link::PoolLink,
-            pool_report::PoolReport,
+            inventory::PoolInventory, pool::Uplinks, pool_link::PoolLink, pool_report::PoolReport,
             xapi::XapiAccess,
         },
         records::{
@@ -338,136 +332,6 @@ pub enum Operation {
     },
 }
 
-/// A host as operators write it: `pool/host`.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct HostRef {
-    pub pool: Name,
-    pub host: Name,
-}
-
-impl fmt::Display for HostRef {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.pool, self.host)
-    }
-}
-
-impl std::str::FromStr for HostRef {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let (pool, host) =
-            text.split_once('/').ok_or_else(|| format!("`{text}` is not a host: expected POOL/HOST"))?;
-        let parse = |part: &str| part.parse::<Name>().map_err(|error| error.to_string());
-        Ok(Self { pool: parse(pool)?, host: parse(host)? })
-    }
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HostSpec {
-    pub name: Name,
-    pub ovsdb: OvsdbEndpoint,
-    pub datapath: Datapath,
-    pub transports: BTreeMap<TransportName, Transport>,
-}
-
-/// A change of a host; absent fields keep their values.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct HostChange {
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ovsdb: Option<OvsdbEndpoint>,
-    /// Transports to change, or to add.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub set_transports: BTreeMap<TransportName, TransportChange>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub remove_transports: Vec<TransportName>,
-}
-
-/// The changes of a transport; absent fields stay as they are. A new transport needs an address; its MTU is
-/// that of Ethernet unless given.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct TransportChange {
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub address: Option<IpAddr>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub mtu: Option<u16>,
-    /// `Some(None)` takes the outside address away.
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "double_option")]
-    pub outside: Option<Option<IpAddr>>,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NetworkSpec {
-    pub name: Name,
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub description: String,
-    pub encapsulation: Encapsulation,
-    /// In bytes. The default is the largest MTU that fits all transports, at most 1500. Without hosts, it is
-    /// the MTU that fits Ethernet over IPv6.
-    pub mtu: Option<u16>,
-    /// If absent, the planner allocates a VNI.
-    pub vni: Option<Vni>,
-    pub resilience: Resilience,
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub detection: Detection,
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub shape: Shape,
-    pub pools: BTreeMap<Name, PoolAttachmentSpec>,
-    pub preferred_pool: Option<Name>,
-    /// See [`crate::PrivateNetwork::is_encrypted`].
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub is_encrypted: bool,
-    /// See [`crate::PrivateNetwork::authentication`].
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub authentication: Authentication,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub gateway: Option<Gateway>,
-    /// If absent, a network that can share tunnels gets the cluster's default.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub tunnels: Option<TunnelMode>,
-}
-
-/// How a pool takes part in a network.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PoolAttachmentSpec {
-    pub transport: TransportName,
-    pub preferred_host: Option<Name>,
-}
-
-/// A change of a network; absent fields keep their values.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct NetworkChange {
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub description: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub mtu: Option<u16>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub resilience: Option<Resilience>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub detection: Option<Detection>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub shape: Option<Shape>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub is_encrypted: Option<bool>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub authentication: Option<Authentication>,
-    /// Pools to add, or whose attachment to replace.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub set_pools: BTreeMap<Name, PoolAttachmentSpec>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub remove_pools: Vec<Name>,
-    /// The hosts to prefer, by pool; no host takes the preference away.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub prefer_hosts: BTreeMap<Name, Option<Name>>,
-    /// The pool to prefer; `Some(None)` takes the preference away.
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "double_option")]
-    pub prefer_pool: Option<Option<Name>>,
-    /// `Some(None)` removes the gateway.
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "double_option")]
-    pub gateway: Option<Option<Gateway>>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub tunnels: Option<TunnelMode>,
-}
-
 /// The answer of `apply` to one command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -493,24 +357,4 @@ pub enum Effect {
     Pool(PoolId),
     Host(HostId),
     Network(NetworkId),
-}
-
-/// Distinguishes "keep" from "remove" in JSON: an absent field from null.
-mod double_option {
-    use serde::{Deserialize, Deserializer, Serialize, Serializer};
-
-    // The signature is serde's: it passes a reference to the field.
-    #[allow(clippy::ref_option)]
-    pub fn serialize<S: Serializer, T: Serialize>(
-        value: &Option<Option<T>>,
-        serializer: S,
-    ) -> Result<S::Ok, S::Error> {
-        value.as_ref().and_then(Option::as_ref).serialize(serializer)
-    }
-
-    pub fn deserialize<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
-        deserializer: D,
-    ) -> Result<Option<Option<T>>, D::Error> {
-        Option::deserialize(deserializer).map(Some)
-    }
 }

@@ -46,7 +46,7 @@
 //! | `c` is dead, has left, or has no path to the root while those of `s` are stable | `c` := `s` unless `s` is dead, else as above; end the drain; keep `next` if an operator requested it |
 //! | `c` has failed like this, and no host is available, or the pool is unreachable | keep `c`; if `c` has left, remove the star |
 //! | `next` is dead, has left, or is disabled | clear `next`, end the drain, choose `g` again |
-//! | `g` = `c` | clear `next`, end any drain of `c`; dual: keep `s` if available or doubtful, else take the best available host; single: no `s` |
+//! | `g` = `c` | clear `next`, end any drain of `c`; dual: keep `s` if available or doubtful, else it must change to the best available host; single: no `s`; go on with the next rows |
 //! | `s` must change, and is missing, dead or has left | replace `s` at once |
 //! | `s` must change, and is alive | once its tunnel to `c` is up, drain `s`, wait until no host forwards over it, replace it |
 //! | `g` ≠ `c`, `g` ≠ `s` | `next` := `g`; `s` must change to `g` |
@@ -61,8 +61,8 @@
 //! planned move leads to a sick host, and its drain waits for test packets on the paths of `g`.
 //!
 //! In a gateway's pool, hosts with the VLAN come first for `g` and `s`. If `c` lacks it and `s` has it, they
-//! exchange their roles at once. A planned move waits until probes prove the VLAN of `g`. That pool is the
-//! preferred pool-center.
+//! exchange their roles at once. A planned move waits until probes prove the VLAN of `g`. A gateway's
+//! pool counts as the preferred pool-center.
 //!
 //! # The steps of the pool-center
 //!
@@ -71,7 +71,7 @@
 //! | when | then |
 //! |---|---|
 //! | `a` is unreachable, and no other pool needs a root | keep `a` |
-//! | `a` has no star, its center is still dead after the star's steps, or it is apart from two or more pools and joined to none | `a` := `b` if `b` works, else the preferred pool, else the best available pool |
+//! | `a` has no star, its center is still dead after the star's steps, or its tunnels to two or more pools are down and none is up | `a` := `b` if `b` works, else the preferred pool, else the best available pool |
 //! | `b` has left the network, or its center is dead | clear `next` |
 //! | tunnels from `b`'s center and standby to those of other pools are not all up | no drain; wait |
 //! | not drained yet, and the last change has settled | drain the other pools' traffic from the root and its standby, except on the tunnel between the two roots |

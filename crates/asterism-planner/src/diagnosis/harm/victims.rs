@@ -58,6 +58,7 @@ impl<'a, 'b> VictimFinder<'a, 'b> {
         let is_of_network = problem.kind.breaks_isolation() || problem.kind == Kind::Gateway;
         match (problem.host.filter(|_| !is_of_network), problem.peer) {
             (Some(host), Some(peer)) if problem.kind == Kind::LinkDown => self.of_link(problem, [host, peer]),
+            // A host without uplinks is in a mesh, or is the root.
             (Some(host), Some(peer)) if self.uplinks(problem, host).is_empty() => {
                 self.of_link(problem, [host, peer])
             }
@@ -77,6 +78,7 @@ impl<'a, 'b> VictimFinder<'a, 'b> {
         let ends = [one, other].map(|end| self.of_host(problem, end));
         let is_in_service = |host: &HostId| self.state.hosts().get(host).is_some_and(|it| it.is_eligible());
         let empty = ends.iter().filter(|end| end.vms.is_empty()).flat_map(|end| end.hosts.clone());
+        // An end without VMs is the reason why no VM suffers. One in maintenance also keeps the alarm quiet.
         match empty.min_by_key(is_in_service) {
             Some(empty) => Dependents { hosts: vec![empty], ..Dependents::default() },
             None => Dependents {
@@ -93,8 +95,8 @@ impl<'a, 'b> VictimFinder<'a, 'b> {
             |vm: &VmPort<'_>| problem.ports.is_empty() || problem.ports.iter().any(|it| it == vm.port);
         let mut found = Dependents { hosts: vec![host], ..Dependents::default() };
         found.is_incomplete = !self.add_vms(&mut found, host, |vm| is_concerned(vm) && has_port(vm));
-        // Others leave a host that has failed as a whole. Those that can't are cut off, and say so
-        // themselves.
+        // Other hosts fail over from a host that has failed as a whole. Each one that can't has a problem of
+        // its own.
         let spares_others = problem.is_local
             || !problem.ports.is_empty()
             || matches!(problem.kind, Kind::Unreachable | Kind::Dead);

@@ -23,7 +23,7 @@ use asterism_model::HostId;
 
 use super::{
     VmChange,
-    place::{PortPresence, TrackedPort},
+    tracked_port::{PortPresence, TrackedPort},
 };
 use crate::base::{tick::Tick, timing};
 use crate::reconciler::Waiting;

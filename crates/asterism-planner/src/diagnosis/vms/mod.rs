@@ -6,8 +6,8 @@ mod conflicts;
 mod event;
 mod interface;
 mod members;
-mod place;
 mod stranded;
+mod tracked_port;
 mod tracker;
 
 use std::{

@@ -12,7 +12,7 @@ use asterism_model::{
 use super::{
     DuplicateMac, VmChange, VmEvent, VmPort, bridge_ports,
     interface::TrackedInterface,
-    place::{PortPresence, TrackedPort},
+    tracked_port::{PortPresence, TrackedPort},
 };
 use crate::{base::tick::Tick, reconciler::LaneStatus};
 

@@ -27,7 +27,7 @@
 //!
 //! | evidence | blame |
 //! |---|---|
-//! | two peers accuse a host, and most of its own pool agrees | that host is sick |
+//! | two peers accuse a host, and in its own pool more peers accuse it than reach it clearly better | that host is sick |
 //! | the same for a host without peers in its pool, from two other pools | that host is sick |
 //! | no path between two pools is clearly better | their link |
 //! | three paths in a pool are bad, and none is clearly better | the whole pool |
@@ -96,8 +96,8 @@ impl PathTable {
         self.paths.iter_mut().for_each(|(pair, path)| path.culprit = culprits.get(pair).copied());
     }
 
-    /// Ends the sickness of a host, for which one healed path is enough. Its other paths lose their history,
-    /// so that their old losses blame nobody else.
+    /// Ends the sickness of a host, when it has no fault left or one of its paths has healed. Its other paths
+    /// lose their history, so that their old losses blame nobody else.
     pub(super) fn recover(&mut self, end: End, now: Tick) {
         if self.sick.remove(&end).is_none() {
             return;
@@ -200,7 +200,7 @@ impl<'a> PathComparison<'a> {
                 paths.iter().filter(|(pair, path)| path.fault().is_some() && is_unexplained(pair)),
             );
             let Some((_, example)) = bad.first() else { continue };
-            // Other transports of the same hosts are no comparison.
+            // An end is a host with one transport and encapsulation. Only paths of the same ends compare.
             let ends = BTreeSet::from_iter(bad.iter().flat_map(|(pair, _)| pair));
             let mut near = paths.iter().filter(|(pair, _)| pair.iter().any(|end| ends.contains(end)));
             let is_everywhere = (matches!(area, Culprit::Link(_)) || bad.len() >= MIN_PATHS_TO_BLAME_POOL)

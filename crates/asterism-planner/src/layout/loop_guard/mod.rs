@@ -33,8 +33,8 @@
 //!
 //! **Why this is sufficient.** Suppose that there is a loop of live links. It enters and leaves each of its
 //! hosts through two different ports. Each of these hosts got its two tunnels into different ports by one
-//! decision about that host. Consider the last of these decisions. A decision is atomic on its host, and it
-//! does not change two tunnels that are already in two ports, so this decision separated the two. At that
+//! decision about that host. Consider the last of these decisions, over all hosts. It separated its two
+//! tunnels in one atomic transaction, and the other hosts of the loop had their decisions already. At that
 //! moment every other host of the loop might have forwarded frames as the loop does, and the ledger said so:
 //! the tunnels were there, or in progress, or the host was unknown. So there was a path from one tunnel back
 //! to the other, and one of the two was withheld. Decisions of a replaced leader are no exception. It can
@@ -48,9 +48,9 @@
 //! through a host with one port, so leaves never wait. The last decision about a host stands, even if its
 //! switch hangs, until a host shows something unexpected: all later decisions have allowed for its layout.
 //!
-//! **Meshes.** All protected ports of a host count as one port. A host of a mesh has no other, so it never
-//! waits and is in no loop. Probes share this port with the uplinks: a path that arrives over one continues
-//! downward.
+//! **Meshes.** A switch forwards nothing between its protected ports, so they count as one port. A host of a
+//! mesh has no other, so it never waits and is in no loop. The probe tunnels of a conversion share this port
+//! with the uplinks: a path that arrives over one continues downward.
 //!
 //! **A gateway's VLAN** needs no entry in the ledger, which could not cover restored databases. A host has a
 //! patch only in its uplink port, and only together with [directed keys](asterism_model::DirectedKeys). A
@@ -349,26 +349,28 @@ impl Ledger {
         });
         // An existing tunnel is removed only if this makes room for a working link.
         let makes_room = live.iter().any(|tunnel| tunnel.want == Want::Link);
-        let (mut may_connect, mut connects) =
+        let (mut may_connect, mut connect_already) =
             (paths.connects(), existing_loop.as_ref().map(ReturnPaths::connects));
         let mut granted: Vec<HostId> = Vec::new();
         let mut withheld = BTreeSet::new();
         live.sort_unstable();
         for GrantOrder { want, peer } in live {
-            let mut closes = |is_asked: &dyn Fn(HostId, HostId) -> bool| {
+            let mut may_return_to_granted = |is_asked: &dyn Fn(HostId, HostId) -> bool| {
                 may_close_any
                     && granted.iter().any(|other| is_asked(peer, *other) && may_connect(peer, *other))
             };
-            let may_close_loop = closes(&|one, other| change.newly_separates(one, other));
-            let closes_loop =
-                connects.as_mut().filter(|_| existing.contains(&peer)).is_some_and(|connects| {
+            let may_close_loop = may_return_to_granted(&|one, other| change.newly_separates(one, other));
+            let is_in_existing_loop =
+                connect_already.as_mut().filter(|_| existing.contains(&peer)).is_some_and(|connects| {
                     granted.iter().any(|other| wanted.separates(peer, *other) && connects(peer, *other))
                 });
             let is_granted = !may_close_loop
-                && !closes_loop
+                && !is_in_existing_loop
                 && match want {
                     Want::Lead | Want::Keep => true,
-                    Want::Spare => !(makes_room && closes(&|one, other| wanted.separates(one, other))),
+                    Want::Spare => {
+                        !(makes_room && may_return_to_granted(&|one, other| wanted.separates(one, other)))
+                    }
                     Want::Link | Want::Prepare => are_linked || self.is_known(peer),
                 };
             if is_granted {

@@ -42,11 +42,11 @@ pub const MAX_HOSTS_TO_ROOT: usize = 5;
 /// would thus postpone them.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FlushJob {
-    /// Ends the beacons that run on this host.
+    /// Removes the settings by which this host has sent beacons.
     StopBeacon,
     /// Flushes all our ports, and announces the remaining addresses on the uplink: the host's own VMs.
     /// Without the flush, the host would announce outdated addresses too, and a former gateway's
-    /// `balance-slb` bond would drop frames.
+    /// `balance-slb` bond would take them for its own, and drop their incoming frames.
     Announce,
     /// The root sends one frame with a VM's MAC address into the gateway's VLAN.
     Beacon {

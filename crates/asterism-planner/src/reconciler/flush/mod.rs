@@ -11,8 +11,9 @@
 //! ```
 //!
 //! 1. BFD fails between `a` and `root`. The bond of `a` takes the tunnel to `standby`, and announces `web`.
-//! 2. `root` learns `web` on its port to `standby`. But it then counts the last packets of the old tunnel,
-//!    and may learn the old port again from them. The client's frames to `web` are lost there.
+//! 2. `root` learns `web` on its port to `standby`. But a switch learns from a cached flow only when it
+//!    counts that flow's packets. `root` now counts the last ones of the old tunnel, and learns that port
+//!    again. The client's frames to `web` are lost there.
 //! 3. The next picture of `a` shows the bond's new member. That is a [new path](new_paths), so the leader
 //!    sets a [`Trigger`] for the network.
 //! 4. After 150 ms ([`timing::RELEARNING`]), the last packets are counted and the trigger is due. All four
@@ -71,6 +72,9 @@ use crate::{
 };
 
 /// The flushes, announcements and beacons that are yet to be applied, in all networks.
+///
+/// In an announcement, a host sends a frame for each of its own VMs. With a beacon, the root sends one into a
+/// gateway's VLAN for a VM that its own host has forgotten.
 #[derive(Default)]
 pub struct Flushes {
     vm_ports: VmPorts,
@@ -247,7 +251,8 @@ impl Flushes {
         networks.retain(|&network, jobs| {
             // What is left of the last transaction may not have been applied.
             jobs.values_mut().for_each(|queued| queued.is_sent = false);
-            // A flush toggles a value. Two flushes cancel each other if the switch reads them together.
+            // A flush toggles a VLAN setting of the port that has no other effect. Two flushes cancel each
+            // other if the switch reads them together.
             if scope.contains(network) && !picture.lags {
                 // A beacon would delay the announcement that is about to follow.
                 let cause = FlushCause::Change(ForwardingChange::NewPath, FlushRound::AfterFirstChange);

@@ -62,6 +62,7 @@ pub use base::{
     name::{Name, NameError, TransportName},
     ovs_version::OvsVersion,
     shared::Shared,
+    text_map::TextMap,
 };
 pub use compact_str::CompactString;
 pub use pool_objects::{
@@ -130,7 +131,6 @@ pub use switch::{
     target::{
         Bfd, BondMode, BridgeAdoption, BridgeOwner, HostTarget, PortRole, TargetBridge, TargetPort, Tunnel,
     },
-    text_map::TextMap,
     trunk_link::{LinkEnd, Qinq, TrunkLink},
     tunnel_kind::TunnelKind,
 };

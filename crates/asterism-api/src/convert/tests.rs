@@ -75,7 +75,7 @@ fn settings_change() -> impl Strategy<Value = SettingsChange> {
             mode,
             auto_extend,
             measure_paths: auto_extend.map(|is_on: bool| !is_on),
-            set_max_revalidator: bfd_budget.map(|budget: u32| budget % 2 == 0),
+            set_max_revalidator: bfd_budget.map(|budget: u32| budget.is_multiple_of(2)),
             default_tunnels,
         },
     )

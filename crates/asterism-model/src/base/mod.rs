@@ -13,3 +13,4 @@ pub mod problem;
 pub mod shared;
 pub mod short_ids;
 pub mod text;
+pub mod text_map;

@@ -11,7 +11,6 @@ pub mod path_bridge;
 pub mod revalidator;
 pub mod state_version;
 pub mod target;
-pub mod text_map;
 pub mod trunk_link;
 pub mod tunnel_kind;
 pub mod vlan_probe;

@@ -11,6 +11,7 @@ use crate::{
         id::{NetworkId, RowUuid, XapiUuid},
         name::Name,
         shared::Shared,
+        text_map::TextMap,
     },
     state::networks::{
         encryption::{Guard, IpsecDaemon},
@@ -25,7 +26,6 @@ use crate::{
         revalidator::Revalidator,
         state_version::StateVersion,
         target::{BondMode, BridgeOwner},
-        text_map::TextMap,
         trunk_link::{Qinq, TrunkLink},
         vlan_probe::{ObservedProbe, ProbeBridge, ProbeId},
     },

@@ -10,6 +10,7 @@ use crate::{
     base::{
         id::{HostId, NetworkId, XapiUuid},
         short_ids::{base36, from_base36},
+        text_map::{ColumnValue, Pair, TextMap},
     },
     state::{
         networks::{
@@ -20,10 +21,7 @@ use crate::{
         pools::pool::Datapath,
     },
     switch::{
-        firewall_rows::TargetFirewall,
-        gateway_rows::TargetVlan,
-        text_map::{ColumnValue, Pair, TextMap},
-        tunnel_kind::TunnelKind,
+        firewall_rows::TargetFirewall, gateway_rows::TargetVlan, tunnel_kind::TunnelKind,
         vlan_probe::TargetProbes,
     },
 };

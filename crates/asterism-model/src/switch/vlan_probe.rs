@@ -11,13 +11,13 @@ use crate::{
     base::{
         id::{ClusterId, HostId, NetworkId, RowUuid},
         short_ids::{base36, from_base36},
+        text_map::TextMap,
     },
     state::networks::bfd_address::BfdAddress,
     switch::{
         diff::PortRemoval,
         gateway_rows::{TargetVlan, VlanPlace},
         observed::BfdState,
-        text_map::TextMap,
     },
 };
 

@@ -190,6 +190,7 @@ fn in_read_only_mode_what_differs_is_drift() {
         Degraded LinkDown: network n: BFD from p1/a to p1/c is not up
         Degraded LinkDown: network n: BFD from p2/d to p1/c is not up
         Degraded LinkDown: network n: BFD from p2/e to p1/c is not up
+        Note LateLearning: max-revalidator is unset on p1/c, and its default is too high for n: without a leader, a VM that only answers can stay unreachable after a center dies, until the next ARP request
     "#]],
     );
 }
@@ -211,6 +212,7 @@ fn rows_that_are_about_to_be_written_are_no_drift() {
             ComingUp ComingUp: network n: the tunnel between p1/c and p1/b is coming up
             ComingUp ComingUp: network n: the tunnel between p2/d and p1/c is coming up
             ComingUp ComingUp: network n: the tunnel between p2/e and p1/c is coming up
+            Note LateLearning: max-revalidator is unset on p1/c, and its default is too high for n: without a leader, a VM that only answers can stay unreachable after a center dies, until the next ARP request
             Note Changing: p1/c: 5 rows are being changed
         "#]],
     );

@@ -6,9 +6,11 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use crate::{
-    base::id::NetworkId,
+    base::{
+        id::NetworkId,
+        text_map::{ColumnValue, Pair, TextMap},
+    },
     state::{NetworkState, cluster::level::FeatureLevel},
-    switch::text_map::{ColumnValue, Pair, TextMap},
 };
 
 const DESTINATION_KEY: &str = "bfd_local_dst_mac";

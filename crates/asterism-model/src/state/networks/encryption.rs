@@ -11,7 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    base::name::Name,
+    base::{name::Name, text_map::ColumnValue},
     state::{
         cluster::secret::SealedSecret,
         networks::network::PrivateNetwork,
@@ -201,3 +201,5 @@ impl SealedSecret {
         self.sealed.get(..16).and_then(|digits| digits.parse().ok()).unwrap_or(SecretId(0))
     }
 }
+
+impl ColumnValue for SecretId {}

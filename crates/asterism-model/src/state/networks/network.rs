@@ -10,6 +10,7 @@ use crate::{
         id::{HostId, NetworkId, PoolId},
         name::{Name, TransportName},
         short_ids::bridge_name,
+        text_map::ColumnValue,
     },
     state::{
         networks::{
@@ -273,5 +274,11 @@ impl fmt::Display for Vni {
 impl fmt::Debug for Vni {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "vni {}", self.0)
+    }
+}
+
+impl ColumnValue for Vni {
+    fn is_written_as(&self, text: &str) -> bool {
+        self.get().is_written_as(text)
     }
 }

@@ -48,11 +48,13 @@ impl Case<'_> {
 
     /// The deadline of a flush that is needed from `start` on, and is `due` if a leader reaches all hosts.
     fn flushed_at(&self, start: u64, mut due: u64) -> u64 {
-        let out_of_reach_from = |fault: &Fault| match fault.effect {
-            Effect::NoLeader | Effect::Unmanaged(_) | Effect::SiteManagement => Some(fault.from_ms),
+        let out_of_reach_from = |fault: &Fault| {
             // A host that is down forwards nothing. It does so again before the leader has reconnected.
-            Effect::HostDown(_) => Some(fault.until_ms),
-            _ => None,
+            if let Effect::HostDown(_) = fault.effect {
+                return Some(fault.until_ms);
+            }
+            matches!(fault.effect, Effect::NoLeader | Effect::Unmanaged(_) | Effect::SiteManagement)
+                .then_some(fault.from_ms)
         };
         let mut outages = Vec::from_iter(
             self.faults.iter().filter_map(|fault| Some((out_of_reach_from(fault)?, noticed_at(fault)))),

@@ -8,10 +8,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    base::name::Name,
-    state::networks::{encryption::SecretId, network::Vni},
-};
+use crate::base::name::Name;
 
 /// Ends each key and each value. OVSDB does not allow this character in texts.
 const TERMINATOR: char = '\0';
@@ -116,7 +113,6 @@ pub(crate) trait ColumnValue: Display {
 
 impl ColumnValue for bool {}
 impl ColumnValue for Name {}
-impl ColumnValue for SecretId {}
 impl ColumnValue for Ipv6Addr {}
 
 impl ColumnValue for &str {
@@ -128,12 +124,6 @@ impl ColumnValue for &str {
 impl ColumnValue for u32 {
     fn is_written_as(&self, text: &str) -> bool {
         (text == "0" || !text.starts_with(['0', '+'])) && text.parse() == Ok(*self)
-    }
-}
-
-impl ColumnValue for Vni {
-    fn is_written_as(&self, text: &str) -> bool {
-        self.get().is_written_as(text)
     }
 }
 

@@ -267,9 +267,14 @@ impl Transport for Links {
     }
 
     async fn ping(&self, peer: &Peer, deadline: Duration) -> bool {
-        let Ok(envelope) = self.local_node.write(peer.node, &Question::PROBE) else { return false };
-        let Ok(client) = self.client(peer, Class::Log) else { return false };
-        within(deadline, send(client, Method::Describe, envelope, deadline)).await.is_ok()
+        let call = async |class| {
+            let Ok(envelope) = self.local_node.write(peer.node, &Question::PROBE) else { return false };
+            let Ok(client) = self.client(peer, class) else { return false };
+            within(deadline, send(client, Method::Describe, envelope, deadline)).await.is_ok()
+        };
+        // Followers have no other use for their connections to each other. An election needs both, and must
+        // not wait for handshakes.
+        futures::future::join(call(Class::Log), call(Class::Control)).await.0
     }
 
     async fn reach_machine(&self, peer: &Peer) {

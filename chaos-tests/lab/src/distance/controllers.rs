@@ -99,7 +99,7 @@ pub(crate) fn measure(lab: &mut Lab, options: &Options) -> Result<Findings> {
 fn replaced_ms_max(quality: LinkQuality) -> f64 {
     let round_trip_ms = f64::from(quality.round_trip_ms) + f64::from(quality.jitter_ms);
     let retransmissions = if quality.loss_percent > 0 { 2.0 } else { 0.0 };
-    (900.0 + 8.0 * round_trip_ms + retransmissions * (round_trip_ms + 200.0)).max(3000.0)
+    (900.0 + 9.0 * round_trip_ms + retransmissions * (round_trip_ms + 200.0)).max(3000.0)
 }
 
 fn measure_link(

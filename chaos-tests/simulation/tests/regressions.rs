@@ -51,7 +51,7 @@ fn idle_vms_are_reached_because_of_a_flush() {
         (4, own_tunnels(), Breakage::GatewaysUnflushed),
         (9, Options::default(), Breakage::MemberEndsUnflushed),
         (9, Options::default(), Breakage::TrunksUnflushed),
-        (102, Options::default(), Breakage::MeshesUnflushed),
+        (15, Options::default(), Breakage::MeshesUnflushed),
         (9, Options::default(), Breakage::TrunkEndsUnflushed),
     ] {
         assert_kept(&run(seed, &options));

@@ -132,6 +132,19 @@ fn a_vm_that_starts_elsewhere_is_found_until_the_switches_have_forgotten_it() {
     }
 }
 
+/// The new leader finds no VM, and so nothing to flush.
+#[test]
+fn the_only_vm_is_found_if_it_stopped_before_a_change_of_leader() {
+    for (stopped_seconds, is_flushed) in [(10, true), (300, false)] {
+        let (web, mut world) = (vm(MAC, "web"), world(1, 4, "resilience=dual"));
+        assert_eq!(plug(&mut world, 3, Some(&web)) + &plug(&mut world, 3, None), "");
+        world.elect();
+        world.settle();
+        world.pass(Duration::from_secs(stopped_seconds));
+        assert_eq!(plug(&mut world, 4, Some(&web)).contains("p1/h4 au1"), is_flushed);
+    }
+}
+
 #[test]
 fn a_port_that_has_lost_its_device_is_gone() {
     let (web, mut world) = (vm(MAC, "web"), world(1, 4, "resilience=dual"));

@@ -31,6 +31,9 @@ pub struct VmPorts {
     present: BTreeSet<VmPort>,
     /// The ports that have gone, each with the time by which all switches have forgotten its addresses.
     gone: BTreeMap<VmPort, Tick>,
+    /// The networks that a new session did not flush, since they had no VM. One may have stopped just before,
+    /// so each has the time at which all switches have forgotten its addresses.
+    unflushed: BTreeMap<NetworkId, Tick>,
 }
 
 /// A port of a VM. One with a MAC address and a VM id is listed under both: Proxmox VE's new port gets its
@@ -58,6 +61,8 @@ pub struct VmMovements {
     pub unplugged: BTreeSet<NetworkId>,
     /// The networks in which the host has got its first VM's port.
     pub first_plugged: BTreeSet<NetworkId>,
+    /// The networks with a new port whose VM may have stopped on any host while no leader saw that.
+    pub unknown_origin: BTreeSet<NetworkId>,
     pub moves: BTreeSet<VmMove>,
 }
 
@@ -72,7 +77,7 @@ pub struct VmMove {
 impl VmPorts {
     pub fn observe(
         &mut self,
-        PictureUpdate { host, before, picture, now, .. }: PictureUpdate<'_>,
+        PictureUpdate { host, before, picture, now, is_new_session, .. }: PictureUpdate<'_>,
     ) -> VmMovements {
         let before = before.map(|before| &**before.shown());
         let old = before.map(|before| changed_ports(host, before, Some(picture))).unwrap_or_default();
@@ -103,11 +108,23 @@ impl VmPorts {
             if before.is_some() && !was_used.contains(&port.network) {
                 found.first_plugged.insert(port.network);
             }
+            if self.unflushed.remove(&port.network).is_some_and(|forgotten| now < forgotten)
+                && !is_new_session
+            {
+                found.unknown_origin.insert(port.network);
+            }
             let earlier = self.gone.range(port.first()..).take_while(|(other, _)| port.may_be_same_vm(other));
             for (other, _) in earlier.filter(|(_, forgotten)| now < **forgotten) {
                 found.moves.insert(VmMove { network: port.network, from: other.host, to: host });
             }
             self.present.insert(port.clone());
+        }
+        if is_new_session {
+            for network in picture.bridges.values().filter_map(|bridge| bridge.network) {
+                if !self.is_used(network) {
+                    self.unflushed.insert(network, now + timing::MAC_AGEING);
+                }
+            }
         }
         found.moves.retain(|it| it.from != it.to);
         found
@@ -121,10 +138,11 @@ impl VmPorts {
         present.into_iter().chain(gone.map(|(port, _)| port)).any(|port| port.network == network)
     }
 
-    /// Forgets the hosts that no longer exist.
+    /// Forgets the hosts and networks that no longer exist.
     pub fn follow_state(&mut self, state: &NetworkState) {
         self.present.retain(|port| state.hosts().contains_key(&port.host));
         self.gone.retain(|port, _| state.hosts().contains_key(&port.host));
+        self.unflushed.retain(|network, _| state.networks().contains_key(network));
     }
 }
 

@@ -190,6 +190,9 @@ pub fn of_movements(
     for network in found.first_plugged.into_iter().filter(|network| has_link(update.host, *network)) {
         changes.insert((network, ForwardingChange::VmArrived(update.host)), timing::RELEARNING);
     }
+    for network in found.unknown_origin {
+        changes.insert((state.owner_id(network), ForwardingChange::NewPath), Duration::ZERO);
+    }
     for moved in found.moves {
         let owner = state.owner_id(moved.network);
         let mut add = |network, change| changes.insert((network, change), Duration::ZERO);

@@ -5,7 +5,7 @@
 use std::time::{Duration, Instant};
 
 use asterism_lab::{
-    Announcement, Cidr, Controller, HostName, Lab, Migration, Result, Vm, VmSpec,
+    Announcement, Cidr, Controller, HostName, Lab, Migration, Result, Tool, Vm, VmSpec,
     frames::{BROADCAST, FrameSocket, frame, spare_mac},
     probe::{Mark, OUTAGE, Probe, ProbePlan},
     table::{median, sorted},
@@ -41,6 +41,13 @@ impl Site {
         let leaves = [leaves[0], leaves[leaves.len() - 1]];
         lab.add_vm(server(SERVER, 200, stage::vm(NETWORK, id, leaves[0])))?;
         lab.silence_vm(SERVER)?;
+        // The closed sockets of a probe cause ICMP errors with another DSCP. A userspace switch before 3.1.3
+        // can then keep a wrong cached flow, which no flush removes (docs/tasks/HOSTS.md).
+        for vm in lab.vms() {
+            let rule =
+                "table ip quiet { chain out { type filter hook output priority 0; ip dscp != 0 drop; }; }";
+            Tool::new("nft").args([rule]).inside(vm.netns()).run("dropping ICMP errors")?;
+        }
         Ok(Self { lab, leaves, callers, migrations: 0 })
     }
 

@@ -240,6 +240,11 @@ fn with_bfd(rows: &ObservedHost, dead: Option<HostId>) -> ObservedHost {
             let peer = tunnel_peer(network, &interface.name);
             interface.bfd_state = if peer == dead { BfdState::Down } else { BfdState::Up };
         }
+        // A switch reports the member that each bond uses.
+        if port.interfaces.len() > 1 {
+            let up = port.interfaces.values().find(|it| it.bfd_state == BfdState::Up);
+            port.active = up.map(|it| it.name.as_str().into());
+        }
     }
     rows
 }

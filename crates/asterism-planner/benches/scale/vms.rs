@@ -6,7 +6,7 @@ use asterism_model::{
     HostId, ObjectRef, ObservedGuest, ObservedHost, ObservedPool, ObservedPoolNetwork, ObservedVm, Resilience,
 };
 use asterism_planner::{
-    Event, LaneStatus,
+    Event, LaneStatus, timing,
     vms::{Directory, VmChange, VmTracker, ports},
 };
 
@@ -17,10 +17,14 @@ const HOSTS: usize = 256;
 const NETWORKS: usize = 10;
 const RUNS: usize = 51;
 const COPIES: usize = 8;
+/// Only the hosts between the two places of a VM are flushed (ADR 27).
+const MAX_WRITES: usize = 12;
 
 pub fn report() {
     let state = setup::settled(NETWORKS, HOSTS, Resilience::Dual);
     let (mut reconciler, now) = leader::at_rest(state.clone());
+    // The first VMs soon after a change of leader would cause a flush of their whole network.
+    let now = now + timing::MAC_AGEING;
     let mut pictures = pictures(&reconciler.lanes());
     for (host, picture) in pictures.clone() {
         reconciler.handle(Event::Picture { host, picture }, now);
@@ -47,15 +51,16 @@ pub fn report() {
         let (port, guest) = first_guests(&mut pictures[0].1).pop_first().unwrap();
         first_guests(&mut pictures[1].1).insert(port, guest);
         pictures.swap(0, 1);
-        let mut events = Vec::new();
+        let (mut events, mut writes) = (Vec::new(), 0);
         for (host, picture) in pictures[..2].iter().cloned() {
             reconciler.handle(Event::Picture { host, picture }, now);
-            assert!(reconciler.poll_action().is_none(), "a migration causes no write");
+            writes += std::iter::from_fn(|| reconciler.poll_action()).count();
             events.extend(
                 tracker.update(&state, &reconciler.lanes(), now).into_iter().map(|event| event.change),
             );
         }
         assert_eq!(events, [VmChange::Moved { from: pictures[1].0 }]);
+        assert!(writes <= MAX_WRITES, "a migration caused {writes} writes");
     });
     let pool = pool();
     time("find one VM by address", || {

@@ -58,6 +58,7 @@ pub struct HostSession {
     frames: SentFrames,
     callback: Callback,
     urgency: Arc<Notify>,
+    switch_quiet: Arc<Notify>,
     call_deadline: Duration,
     task: AbortHandle,
 }
@@ -186,6 +187,7 @@ impl HostSession {
             HostTask::new(host, newest_dialer, config.clone(), command_queue, state_sender, activity_sender);
         let (meter, frames, callback, urgency) =
             (task.meter.clone(), task.frames.clone(), task.callback.clone(), Arc::clone(&task.urgency));
+        let switch_quiet = Arc::clone(&task.switch_quiet);
         let task = tokio::spawn(task.run()).abort_handle();
         Ok(Self {
             host,
@@ -197,6 +199,7 @@ impl HostSession {
             frames,
             callback,
             urgency,
+            switch_quiet,
             call_deadline: config.call_deadline,
             task,
         })
@@ -238,6 +241,12 @@ impl HostSession {
 
     pub fn sent_frames(&self) -> &SentFrames {
         &self.frames
+    }
+
+    /// Waits until the host's switch has changed no counter for 10 s. While that lasts, this returns every
+    /// 10 s. Cancel safe.
+    pub async fn switch_quiet(&self) {
+        self.switch_quiet.notified().await;
     }
 
     /// When the host's server last sent anything, including answers to probes; `None` before the first time.

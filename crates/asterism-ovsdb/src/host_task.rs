@@ -25,6 +25,7 @@ use crate::{
     schema::{DATABASE, Schema},
     sent_frames::SentFrames,
     serving::{Link, Serving},
+    switch_activity::ActivityCheck,
     traffic::TrafficMeter,
 };
 
@@ -38,6 +39,7 @@ pub(crate) struct HostTask {
     pub meter: TrafficMeter,
     pub frames: SentFrames,
     pub urgency: Arc<Notify>,
+    pub switch_quiet: Arc<Notify>,
     activity: watch::Sender<Option<Instant>>,
 }
 
@@ -63,6 +65,7 @@ impl HostTask {
             meter: TrafficMeter::default(),
             frames: SentFrames::default(),
             urgency: Arc::default(),
+            switch_quiet: Arc::default(),
             activity,
         }
     }
@@ -94,7 +97,9 @@ impl HostTask {
                         self.config.admission.announce_return();
                     }
                     let (meter, frames) = (self.meter.clone(), self.frames.clone());
-                    let serving = Serving::new(&self.config, link, &mut self.pictures, meter, frames);
+                    let activity = ActivityCheck::new(Arc::clone(&self.switch_quiet));
+                    let serving =
+                        Serving::new(&self.config, link, &mut self.pictures, meter, frames, activity);
                     let error = serving.run(&mut self.commands).await.ok_or(Dropped)?;
                     warn!(error = chain(&error), "session ended");
                     error

@@ -45,6 +45,7 @@ pub mod schema;
 pub mod secret;
 pub mod sent_frames;
 mod serving;
+mod switch_activity;
 pub mod tls;
 pub mod traffic;
 mod traffic_level;

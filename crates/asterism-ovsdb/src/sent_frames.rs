@@ -19,7 +19,7 @@ use crate::{
     replica::Replica,
     rpc::{PendingReply, RpcSession},
     schema::{DATABASE, Table},
-    traffic::{counted_by_host, counter},
+    traffic::{counted_by_host, counter, select_counters},
 };
 
 /// The switch stores its counters every 5 s.
@@ -101,8 +101,7 @@ impl Reading {
         let (mut params, mut rows) = (vec![json!(DATABASE)], Vec::new());
         for (uuid, row) in replica.rows(Table::Interface).filter(|(_, row)| ports.contains(row.text("name")))
         {
-            let condition = json!([["_uuid", "==", ["uuid", uuid.to_string()]]]);
-            params.push(json!({ "op": "select", "table": "Interface", "where": condition, "columns": ["statistics"] }));
+            params.push(select_counters(uuid));
             rows.push((
                 row.text("name").into(),
                 if reversed.contains(&uuid) { "tx_packets" } else { "rx_packets" },

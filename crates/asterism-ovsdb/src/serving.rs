@@ -21,6 +21,7 @@ use crate::{
     pictures::Pictures,
     rpc::{PendingReply, Reply, RpcSession},
     sent_frames::{Reading, SentFrames},
+    switch_activity::ActivityCheck,
     traffic::{Measurement, TrafficMeter},
     transaction::{Transaction, Verdict},
 };
@@ -40,6 +41,7 @@ pub(crate) struct Serving<'a> {
     pictures: &'a mut Pictures,
     traffic: Measurement,
     frames: Reading,
+    activity: ActivityCheck,
     work: Work,
     /// Whether the rows have changed since the current picture.
     stale: bool,
@@ -70,6 +72,7 @@ impl<'a> Serving<'a> {
         pictures: &'a mut Pictures,
         meter: TrafficMeter,
         frames: SentFrames,
+        activity: ActivityCheck,
     ) -> Self {
         let (traffic, frames) = (Measurement::new(meter), Reading::new(frames));
         Self {
@@ -78,6 +81,7 @@ impl<'a> Serving<'a> {
             pictures,
             traffic,
             frames,
+            activity,
             work: Work::Idle,
             stale: true,
             next_picture: Instant::now(),
@@ -124,6 +128,10 @@ impl<'a> Serving<'a> {
                 }
                 () = self.frames.due() => {
                     self.frames.request(&self.link.session, self.link.monitor.replica());
+                    Ok(())
+                }
+                () = self.activity.due() => {
+                    self.activity.request(&self.link.session, self.link.monitor.replica());
                     Ok(())
                 }
                 () = sleep_until(self.next_picture), if show => self.show_in_turn().await,

@@ -183,6 +183,12 @@ fn traffic(row: &Value, elapsed: Duration) -> Option<Traffic> {
     Some(Traffic { sent: rate("tx_packets", "tx_bytes")?, received: rate("rx_packets", "rx_bytes")? })
 }
 
+/// The operation that reads the counters of one interface.
+pub(crate) fn select_counters(interface: RowUuid) -> Value {
+    let condition = json!([["_uuid", "==", ["uuid", interface.to_string()]]]);
+    json!({ "op": "select", "table": "Interface", "where": condition, "columns": ["statistics"] })
+}
+
 pub(crate) fn counter(interface: &Value, key: &str) -> Option<u64> {
     interface["statistics"][1].as_array()?.iter().find(|pair| pair[0] == key)?[1].as_u64()
 }

@@ -21,7 +21,7 @@ use tokio::{
     runtime::{Builder, Runtime},
     sync::watch,
     task::JoinSet,
-    time::sleep,
+    time::{Instant, sleep, sleep_until},
 };
 
 use self::{openflow::TestBridge, reports::Reporter, underlay::Underlay};
@@ -31,6 +31,8 @@ pub const CERTIFICATE: &str = "node4.pem";
 pub const KEY: &str = "node4.key";
 /// A switch does not give up on its own database.
 const NEVER: Duration = Duration::from_secs(86_400);
+/// The default of `stats-update-interval`.
+const COUNTED_EACH: Duration = Duration::from_secs(5);
 const RECONNECT: Duration = Duration::from_millis(100);
 
 /// The switches stop when this is dropped.
@@ -79,6 +81,7 @@ async fn run(shared: &Arc<Shared>, address: Ipv4Addr, database: &Dialer) -> Resu
         RpcSession::start(stream, "OVSDB", liveness, Limits::default(), watch::Sender::new(None));
     let mut monitor = Monitor::start(&session, shared.schema.clone(), NEVER).await?;
     let (peers, mut bridge, mut calls) = (shared.underlay.news(address), None, JoinSet::new());
+    let (mut next_count, mut packets) = (Instant::now(), 0);
     loop {
         let rows = monitor.replica();
         let wanted = TestBridge::of(rows);
@@ -86,13 +89,18 @@ async fn run(shared: &Arc<Shared>, address: Ipv4Addr, database: &Dialer) -> Resu
             calls.shutdown().await;
             calls.extend(wanted.map(|bridge| bridge.keep_calling(Arc::clone(shared))));
         }
-        let operations = Reporter::operations(rows, address, &shared.underlay);
+        let mut operations = Reporter::operations(rows, address, &shared.underlay);
+        if next_count <= Instant::now() {
+            (next_count, packets) = (Instant::now() + COUNTED_EACH, packets + 1);
+            operations.extend(Reporter::counters(rows, address, packets));
+        }
         if operations.is_empty() {
             tokio::select! {
                 update = updates.recv() => {
                     monitor.apply(&update.context("the database has ended")?)?;
                 }
                 () = peers.notified() => {}
+                () = sleep_until(next_count) => {}
             }
         } else {
             let params = Value::from_iter([json!(DATABASE)].into_iter().chain(operations));

@@ -33,6 +33,21 @@ impl<'a> Reporter<'a> {
         reporter.operations
     }
 
+    /// Stores new counters for the first tunnel that is up, which is enough to show that the switch runs.
+    pub fn counters(rows: &'a Replica, address: Ipv4Addr, packets: u64) -> Vec<Value> {
+        let mut reporter = Self { rows, address, operations: Vec::new() };
+        let mut up =
+            rows.rows(Table::Interface).filter(|(_, it)| it.get("bfd_status", "state") == Some("up"));
+        if let Some((uuid, _)) = up.next() {
+            reporter.update(
+                Table::Interface,
+                uuid,
+                json!({"statistics": ["map", [["tx_packets", packets]]]}),
+            );
+        }
+        reporter.operations
+    }
+
     fn apply_configuration(&mut self) {
         let interfaces = || self.rows.rows(Table::Interface);
         let highest = interfaces().filter_map(|(_, row)| row.integer("ofport")).max().unwrap_or(0);

@@ -88,6 +88,7 @@ impl Leader {
             | Event::Paths(_)
             | Event::Proposed { .. }
             | Event::Queued { .. }
+            | Event::SwitchQuiet { .. }
             | Event::Batch { .. }
             | Event::Wake => {}
         }

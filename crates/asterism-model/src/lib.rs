@@ -44,7 +44,7 @@ pub use state::{
     invariant,
     networks::{adoption, encryption, exclusions, firewall, left_out, network, topology, unseen},
     pools::{inventory, pool, pool_report, xapi},
-    records::{alarms, audit, event, history, role_text},
+    records::{alarms, audit, event, history, host_record, role_text},
     requests::{command, refusal},
 };
 pub use storage::{backup, stored};

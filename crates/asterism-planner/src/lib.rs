@@ -34,7 +34,7 @@ mod testing;
 // Other crates name modules and the main items without their folders.
 pub use base::{scope, tick, timing};
 pub use choices::{elect, finding, plan, reach, succession, vni};
-pub use diagnosis::{check, explain, harm, unseen, verify, vms, whatif};
+pub use diagnosis::{check, explain, harm, unseen, verify, vms, waits, whatif};
 pub use evidence::{gateway, judge, outages, paths, picture};
 pub use layout::{budget, links, loop_guard, participants};
 pub use reconciler::urgency;

@@ -297,6 +297,7 @@ impl World {
                     | Event::PoolCalled { .. }
                     | Event::Paths(_)
                     | Event::Queued { .. }
+                    | Event::SwitchQuiet { .. }
                     | Event::Batch { .. }
                     | Event::Wake
                     | Event::Deposed) => event,
@@ -364,6 +365,7 @@ impl World {
             | Event::Paths(_)
             | Event::Proposed { .. }
             | Event::Queued { .. }
+            | Event::SwitchQuiet { .. }
             | Event::Batch { .. }
             | Event::Wake
             | Event::Deposed => return,

@@ -134,6 +134,7 @@ pub fn operation_to_proto(operation: &Operation) -> Option<Message> {
         | Operation::RecordUplinks { .. }
         | Operation::RecordProtectedPorts { .. }
         | Operation::LimitBfd { .. }
+        | Operation::RecordSickness { .. }
         | Operation::SetBfdMultiplier { .. }
         | Operation::RecordCertificate(_)
         | Operation::RevokeCertificate { .. }

@@ -20,7 +20,7 @@ impl From<problem::Kind> for Kind {
 impl From<Harm> for problem::Harm {
     fn from(harm: Harm) -> Self {
         match harm {
-            Harm::None => Self::None,
+            Harm::None | Harm::Pending => Self::None,
             Harm::Risk => Self::Risk,
             Harm::Loss | Harm::Standstill => Self::Loss,
         }

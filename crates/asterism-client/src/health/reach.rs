@@ -56,7 +56,13 @@ pub(super) fn blame_leader(facts: &Facts, mut found: Vec<Symptom>) -> Vec<Sympto
         return found;
     };
     let is_new = |host: &v1::Host| host.status.as_ref().is_some_and(v1::HostStatus::has_never_answered);
-    if facts.seen.is_err() || !facts.hosts.iter().all(has_failed) || facts.hosts.iter().all(is_new) {
+    // The hosts of an XCP-ng pool are being made to listen.
+    let is_early = found.iter().any(|it| it.alarm == Kind::Unreachable && it.severity == Severity::Unknown);
+    if is_early
+        || facts.seen.is_err()
+        || !facts.hosts.iter().all(has_failed)
+        || facts.hosts.iter().all(is_new)
+    {
         return found;
     }
     found.retain(|symptom| !is_replaced(symptom));

@@ -42,6 +42,7 @@ use crate::{
             audit::AuditEntry,
             event::Event,
             history::History,
+            host_record::SicknessRecord,
         },
         requests::command::{HostRef, Reply, RequestId},
     },
@@ -131,6 +132,8 @@ pub struct NetworkState {
     pub(crate) alarms: Shared<Alarms>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) webhooks: Shared<BTreeMap<Name, Webhook>>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) sickness: Shared<BTreeMap<HostId, SicknessRecord>>,
 }
 
 impl NetworkState {

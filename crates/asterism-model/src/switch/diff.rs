@@ -44,6 +44,8 @@ pub struct HostDiff {
     pub change_controllers: Vec<ControllerChange>,
     pub change_path_bridge: Option<PathBridgeChange>,
     pub change_revalidator: Option<RevalidatorChange>,
+    /// Whether the switch is asked for a confirmation even if no row changes, to learn whether it runs.
+    pub asks_switch: bool,
     pub change_ports: Vec<PortChange>,
     pub change_interfaces: Vec<InterfaceChange>,
     /// Bridges of adopted networks that are made ours.
@@ -72,6 +74,7 @@ impl HostDiff {
             change_controllers: Vec::new(),
             change_path_bridge: None,
             change_revalidator: None,
+            asks_switch: false,
             change_ports: Vec::new(),
             change_interfaces: Vec::new(),
             claim_bridges: Vec::new(),
@@ -111,6 +114,7 @@ impl HostDiff {
             + self.change_controllers.len()
             + usize::from(self.change_path_bridge.is_some())
             + usize::from(self.change_revalidator.is_some())
+            + usize::from(self.asks_switch)
             + self.change_ports.len()
             + self.change_interfaces.len()
             + self.claim_bridges.len()

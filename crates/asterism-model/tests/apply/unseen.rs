@@ -60,6 +60,16 @@ fn a_restore_keeps_the_openings_of_both_states_and_adds_its_own() {
 }
 
 #[test]
+fn a_host_that_neither_state_has_seen_stays_new_after_a_restore() {
+    for (level, new_hosts) in [(6, 0), (7, 1)] {
+        let current = after(&format!("level {level}"));
+        let backup = current.clone().for_restore().into();
+        let restored = current.after(&Operation::RestoreState { state: backup, members: [].into() }).unwrap();
+        assert_eq!(restored.hosts().keys().filter(|it| restored.host_record(**it).is_new).count(), new_hosts);
+    }
+}
+
+#[test]
 fn the_stored_form_stays() {
     let state = after("update n remove=p2 encrypted=yes gateway=-\nremove p1/b force");
     assert_eq!(decode_state(&encode_state(&state)).unwrap(), state);

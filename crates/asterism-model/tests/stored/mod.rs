@@ -165,6 +165,7 @@ const COMMANDS: &[(&str, &str)] = &[
         "last_network_id":3,"hosts":{"p1/a":2},"networks":{"n1":{"id":3,"vni":7}}},"takes_over":true}"#,
     ),
     ("change_firewall", stories::FIREWALL_EDITS),
+    ("record_sickness", stories::SICKNESS),
     ("record_lost_rules", stories::LOST_RULES),
     ("change_firewall_extended", stories::EXTENDED_FIREWALL),
     ("record_members", stories::FIREWALL_MEMBERS),

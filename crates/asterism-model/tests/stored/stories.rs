@@ -377,6 +377,8 @@ pub const SILENCED: &str = r#"
 "#;
 
 pub const EXTENDED_FIREWALL: &str = r#"json {"change_firewall":{"network":"n1","edits":["remove_limits",{"set_limits":{"max_macs":8,"exempt":["vm:gw"]}},{"macs":{"vm":"vm:db","macs":["00:00:5e:00:01:07"]}},{"set_rule":{"rule":{"name":"vpn","action":"deny","from":"ip:10.0.0.0/8","to":"any","ports":["esp","proto/115"]}}}]}}"#;
+pub const SICKNESS: &str = r#"json {"record_sickness":{"host":7,"epoch":9,"record":{"stage":{"sick":[{"address":"10.0.0.1","encapsulation":"vxlan","defect":{"loss":{"per_mille":[50,0]}}},{"address":"10.0.0.1","encapsulation":"gre","defect":{"limit":{"largest":1350,"is_exact":true}}}]},"relapses":1}}}"#;
+
 pub const LOST_RULES: &str = r#"json {"record_lost_rules":{"epoch":1,"network":1,"host":1}}"#;
 
 /// Continues [`FILTERED`].

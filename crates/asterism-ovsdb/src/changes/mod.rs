@@ -84,11 +84,11 @@ pub fn transaction(
         transaction.push(purpose, check);
     }
     raise(&mut transaction, root, stored, stamp.into());
-    let changes_any = !builder.writes.is_empty();
+    let needs_confirmation = !builder.writes.is_empty() || diff.asks_switch;
     for (purpose, write) in builder.writes {
         transaction.push(purpose, write);
     }
-    if changes_any && schema.has(Table::OpenVswitch, "next_cfg") {
+    if needs_confirmation && schema.has(Table::OpenVswitch, "next_cfg") {
         let count = mutate(Table::OpenVswitch, this(root), json!([["next_cfg", "+=", 1]]));
         transaction.push("requesting the switch's confirmation", count);
     }

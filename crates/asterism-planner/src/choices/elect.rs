@@ -191,12 +191,14 @@ impl Election<'_> {
         }
     }
 
-    /// What test packets show about a host in this network. A host that was not measured is well.
+    /// What test packets have shown about a host in this network, under this leader or an earlier one.
     pub fn health(&self, host: HostId) -> Health {
         let (state, measured) = (self.state, &self.evidence.measured);
-        let health =
-            || Some(measured.health(state, state.network_or_trunk(self.network)?, state.hosts().get(&host)?));
-        measured.hosts.get(&host).and_then(|_| health()).unwrap_or(Health::Well)
+        if !measured.hosts.contains_key(&host) && !measured.records().contains_key(&host) {
+            return Health::Well;
+        }
+        let found = state.network_or_trunk(self.network).zip(state.hosts().get(&host));
+        found.map_or(Health::Well, |(owner, host)| measured.health(state, owner, host))
     }
 
     /// The key for the criteria that count before a host's roles: missing VLANs, health, and the proof of its

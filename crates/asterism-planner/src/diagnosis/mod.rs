@@ -1,7 +1,8 @@
 //! What operators are told: what is wrong, which VMs suffer, why a host was chosen, and what a failure would
 //! do.
 //!
-//! Start at [`verify`], which finds problems. [`harm`] then rates each by its effect on VMs.
+//! Start at [`verify`], which finds problems. [`harm`] then rates each by its effect on VMs. Commands,
+//! alarms and [`waits`] only filter that list.
 
 pub mod check;
 pub mod explain;
@@ -9,4 +10,5 @@ pub mod harm;
 pub mod unseen;
 pub mod verify;
 pub mod vms;
+pub mod waits;
 pub mod whatif;

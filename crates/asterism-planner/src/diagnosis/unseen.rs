@@ -70,8 +70,8 @@ pub fn report(state: &NetworkState, epoch: u64, revision: u64, lanes: &[LaneStat
 
 /// Whether no leader has reached a host that an operator has added. XCP-ng pools open their hosts themselves.
 pub fn has_never_answered(state: &NetworkState, lane: &LaneStatus) -> bool {
-    state.unseen().hosts.contains(&lane.host)
-        && !has_answered(lane)
+    !has_answered(lane)
+        && state.host_record(lane.host).is_new
         && state.hosts().get(&lane.host).is_some_and(|host| host.xapi.is_none())
 }
 

@@ -9,13 +9,13 @@ use std::{
     sync::Arc,
 };
 
-use asterism_model::{BfdState, HostId, NetworkId, Shared, Vni};
+use asterism_model::{BfdState, HostId, NetworkId, NetworkState, Shared, Vni};
 
 use crate::{
     base::{
         scope::Scope,
         tick::Tick,
-        timing::{FlapDamping, HealthTimeouts},
+        timing::{self, FlapDamping, HealthTimeouts},
     },
     evidence::{paths::PathTable, picture::Picture},
 };
@@ -109,9 +109,20 @@ impl Evidence {
         self.paths_between(one, other).filter_map(up).max().filter(|_| self.lost_since(one, other).is_none())
     }
 
-    /// The hosts to which a host that answers has a tunnel that is up.
-    pub(crate) fn reached(&self) -> BTreeSet<HostId> {
-        let paths = self.hosts.values().filter(|seen| seen.answers()).flat_map(|seen| seen.paths.iter());
+    /// Whether a host that has never answered may still be made to listen by its XCP-ng pool. Its silence is
+    /// then no fault.
+    pub(crate) fn awaits_first_contact(&self, state: &NetworkState, host: HostId, now: Tick) -> bool {
+        let is_recent = |seen: &HostEvidence| matches!(seen.session, SessionEvidence::Awaited { since, .. } if now < since + timing::POOL_WORK);
+        self.hosts.get(&host).is_some_and(is_recent)
+            && state.hosts().get(&host).is_some_and(|host| host.xapi.is_some())
+            && state.host_record(host).is_new
+    }
+
+    /// The hosts to which a host that answers has a tunnel that is up. Only the reports of trusted
+    /// hosts count.
+    pub(crate) fn reached(&self, is_trusted: impl Fn(HostId) -> bool) -> BTreeSet<HostId> {
+        let reporting = self.hosts.iter().filter(|(host, seen)| seen.answers() && is_trusted(**host));
+        let paths = reporting.flat_map(|(_, seen)| seen.paths.iter());
         paths.filter(|(_, path)| matches!(path, Path::Up { .. })).map(|(peer, _)| *peer).collect()
     }
 

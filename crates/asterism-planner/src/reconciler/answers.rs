@@ -65,7 +65,7 @@ impl Reconciler {
         for report in expired.reports {
             match report {
                 // Each step looks for these.
-                ReportKey::NetworkRelease(_) | ReportKey::GatewayBinding(_) => {}
+                ReportKey::NetworkRelease(_) | ReportKey::GatewayBinding(_) | ReportKey::Sickness(_) => {}
                 ReportKey::HostRemoval(host) => {
                     self.lanes.invalidate(StaleComparison::Networks(host, Scope::All))
                 }

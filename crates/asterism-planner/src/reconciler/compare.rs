@@ -72,6 +72,7 @@ impl Reconciler {
             // One transaction for all of them.
             let Some(lane) = lanes.get_mut(host) else { continue };
             let Phase::Ready { fence: stored } = *lane.phase() else { continue };
+            difference.diff.asks_switch = lane.switch.take_question();
             let is_news = lane.record_comparison(&scope, difference.conflicts, now);
             if is_news || difference.diff.is_empty() && planning.waits_for_links() {
                 planning.schedule_for(context, host, now);

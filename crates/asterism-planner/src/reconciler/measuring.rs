@@ -5,13 +5,13 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use asterism_model::{
-    Datapath, HostId, NetworkState, ObservedHost, OvsVersion, TunnelKind, Vni,
+    Datapath, FeatureLevel, HostId, NetworkState, ObservedHost, Operation, OvsVersion, TunnelKind, Vni,
     firewall_rows::datapath_id,
     path_bridge::{NO_NETWORK, PATH_BRIDGE, PathBridge, PathBridgeChange},
 };
 
 use super::{
-    base::{Action, Context, Outbox},
+    base::{Action, Context, Outbox, ReportKey},
     hosts::{Lanes, PictureUpdate, StaleComparison},
 };
 use crate::{
@@ -49,6 +49,11 @@ pub enum MeasuringOutcome {
 }
 
 impl Measuring {
+    /// Begins with what earlier leaders have recorded.
+    pub fn new(state: &NetworkState) -> Self {
+        Self { table: Arc::new(PathTable::with_records(state.sickness_records().clone())), ..Self::default() }
+    }
+
     pub fn follow_state(
         &mut self,
         before: &NetworkState,
@@ -56,8 +61,12 @@ impl Measuring {
         lanes: &mut Lanes,
         now: Tick,
     ) {
+        if !self.table.records().is_empty() {
+            Arc::make_mut(&mut self.table).follow_operator(before, state);
+        }
         if std::mem::replace(&mut self.key, state.test_key()) != self.key {
-            (self.table, self.running) = (Arc::new(PathTable::new(state, now)), None);
+            (self.table, self.running) =
+                (Arc::new(PathTable::with_records(self.table.records().clone())), None);
             let is_concerned = |it: &ObservedHost| it.callback.is_some() || it.path_bridge.is_some();
             for host in lanes.hosts() {
                 if lanes.picture(host).is_some_and(|it| is_concerned(it)) {
@@ -163,7 +172,7 @@ impl Measuring {
         }
         let (state, table) = (&*context.state, Arc::make_mut(&mut self.table));
         if table.hosts.is_empty() {
-            *table = PathTable::default();
+            *table = PathTable::with_records(table.records().clone());
             return MeasuringOutcome::Health;
         }
         if table.revision != state.revision() {
@@ -194,6 +203,19 @@ impl Measuring {
         let next_round = self.running.as_ref().map_or(self.next_regular, |_| now + timing::ROUND);
         self.next_step = calls.chain([next_round]).min();
         learned
+    }
+
+    /// Proposes the records of sick hosts that the state lacks, or has in another form.
+    pub fn record(&self, context: &Context, outbox: &mut Outbox, now: Tick) {
+        let (stored, concluded) = (context.state.sickness_records(), self.table.records());
+        for &host in stored.keys().chain(concluded.keys()) {
+            if stored.get(&host) == concluded.get(&host) {
+                outbox.proposals.reported(ReportKey::Sickness(host));
+            } else if context.state.level() >= FeatureLevel::SICKNESS && !context.is_paused() {
+                let (epoch, record) = (context.leadership.epoch, concluded.get(&host).cloned());
+                outbox.report(context, Operation::RecordSickness { host, epoch, record }, now);
+            }
+        }
     }
 
     pub fn deadline(&self) -> Option<(Tick, &'static str)> {

@@ -72,7 +72,7 @@ use crate::{
 };
 
 pub use base::{Action, ClaimOutcome, Event, ProposalOutcome, Wait};
-pub use hosts::{LaneStatus, Phase, Postponed, Waiting};
+pub use hosts::{LaneStatus, Phase, Postponed, SwitchLife, Waiting};
 
 /// The leader's state machine: [`Event`]s go in, and [`Action`]s come out.
 pub struct Reconciler {
@@ -113,7 +113,7 @@ impl Reconciler {
             flushes: Flushes::default(),
             ipsec: Ipsec::default(),
             pools: Pools::default(),
-            measuring: Measuring::default(),
+            measuring: Measuring::new(&state),
             overload: Overload::default(),
             planning: Planning::default(),
             rollout: Rollout::default(),
@@ -135,6 +135,7 @@ impl Reconciler {
             Event::Picture { host, picture } => self.take_picture(host, picture, now),
             Event::SessionLost { host, why } => self.lose_session(host, why, now),
             Event::Queued { host } => self.lanes.get_mut(host).into_iter().for_each(Lane::mark_queued),
+            Event::SwitchQuiet { host } => self.lanes.note_quiet_switch(host, !self.context.is_paused(), now),
             Event::Claimed { host, fence, outcome } => self.take_claim(host, fence, outcome, now),
             Event::Transacted { host, fence, outcome } => self.take_outcome(host, fence, outcome, now),
             Event::PoolPicture { pool, inventory, picture } => {
@@ -170,6 +171,7 @@ impl Reconciler {
         {
             self.planning.schedule(now);
         }
+        self.measuring.record(&self.context, &mut self.outbox, now);
         self.overload.step(&self.context, &self.lanes, &self.measuring.table, &mut self.outbox, now);
         if !self.context.is_paused() {
             self.step(now);
@@ -268,6 +270,7 @@ impl Reconciler {
         self.outbox.proposals.see_state(state.revision());
         let affected = self.context.update(state);
         self.match_lanes(now);
+        self.lanes.follow_first_networks(&before, &self.context.state, now);
         let Self { context, lanes, withholding, bonds, pools, outbox, .. } = self;
         withholding.follow_addresses(lanes, &before, &context.state);
         pools.match_state(context, outbox, now);

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use asterism_model::{HostId, PoolId, StateVersion};
+use asterism_model::{HostId, ObservedPool, PoolId, StateVersion};
 
 use super::{
     Reconciler,
@@ -31,12 +31,19 @@ impl Reconciler {
 
     /// All lanes, ordered by host id.
     pub fn lanes(&self) -> Vec<LaneStatus> {
-        self.lanes
-            .iter()
-            .map(|(host, lane)| {
-                lane.status(*host, self.context.state.revision(), self.lanes.postponed_networks(lane))
-            })
-            .collect()
+        let state = &self.context.state;
+        let pool_runs_vms = |host| {
+            let lane = self.pools.iter().find(|(pool, _)| Some(*pool) == state.pool_of(host));
+            let has_vms = |pool: &ObservedPool| {
+                pool.networks.values().flat_map(|it| it.vms.values()).any(|vm| vm.is_plugged)
+            };
+            lane.is_some_and(|(_, lane)| lane.picture.as_deref().is_none_or(has_vms))
+        };
+        let status = |(&host, lane): (&HostId, &Lane)| LaneStatus {
+            pool_runs_vms: lane.picture().is_none() && pool_runs_vms(host),
+            ..lane.status(host, state.revision(), self.lanes.postponed_networks(lane))
+        };
+        self.lanes.iter().map(status).collect()
     }
 
     /// The lanes of all XCP-ng pools.

@@ -51,7 +51,7 @@ fn alarms(world: &World) -> Vec<String> {
 
 fn alarms_in(world: &World, view: View<'_>) -> Vec<String> {
     let all = assess(world.state(), view, verify(world.state(), view, None).problems);
-    let roots = all.iter().filter(|it| it.cause.is_none() && it.problem.harm > Harm::None);
+    let roots = all.iter().filter(|it| it.cause.is_none() && it.problem.harm >= Harm::Risk);
     Vec::from_iter(roots.map(|root| {
         let family = all.iter().filter(|it| *it.cause.as_ref().unwrap_or(&it.id) == root.id);
         let vms = BTreeSet::from_iter(family.flat_map(|it| &it.vms).map(|vm| format!(" {}", vm.port)));

@@ -405,6 +405,7 @@ fn one_network_of_several_is_looked_at_alone() {
 
 mod announcements;
 mod busy_leader;
+mod fresh_evidence;
 mod harm;
 mod members;
 mod mesh;

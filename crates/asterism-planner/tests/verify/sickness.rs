@@ -18,10 +18,10 @@ use super::*;
 const STEP: Duration = Duration::from_millis(500);
 const NETWORK: NetworkId = NetworkId(1);
 
-struct Trial {
-    world: World,
+pub struct Trial {
+    pub world: World,
     /// From one host's number to another's.
-    defect: Box<dyn Fn(u32, u32) -> Option<Defect>>,
+    pub defect: Box<dyn Fn(u32, u32) -> Option<Defect>>,
     traffic: TrafficLevel,
     /// Changes each result before the leader gets it.
     tamper: Box<dyn FnMut(&mut Counted)>,
@@ -31,8 +31,8 @@ struct Trial {
 
 impl Trial {
     /// Pools of these sizes. Hosts are numbered through, so h1 is the root, and h2 its standby.
-    fn new(pools: &[u32], options: &str) -> Self {
-        let (mut script, mut names, mut numbers) = ("level 6\n".to_owned(), String::new(), 1..);
+    pub fn new(pools: &[u32], options: &str) -> Self {
+        let (mut script, mut names, mut numbers) = ("level 7\n".to_owned(), String::new(), 1..);
         for (size, pool) in pools.iter().zip(1..) {
             script += &format!("pool p{pool}\n");
             script.extend(
@@ -55,24 +55,26 @@ impl Trial {
         trial
     }
 
-    fn dual(pools: &[u32]) -> Self {
+    pub fn dual(pools: &[u32]) -> Self {
         Self::new(pools, "resilience=dual")
     }
 
     /// Replaces all defects by one on the ports of these hosts.
-    fn sicken(&mut self, hosts: &[u32], defect: Defect) -> &mut Self {
+    pub fn sicken(&mut self, hosts: &[u32], defect: Defect) -> &mut Self {
         let hosts = hosts.to_vec();
         self.defect =
             Box::new(move |from, to| (hosts.contains(&from) || hosts.contains(&to)).then_some(defect));
         self
     }
 
-    fn run(&mut self, seconds: u32) -> &mut Self {
+    pub fn run(&mut self, seconds: u32) -> &mut Self {
         for _ in 0..seconds * 2 {
             self.world.deliver_all();
             self.world.pass(STEP);
             let now = self.world.now;
-            if let Some(round) = self.world.leaders[0].round.take_if(|it| it.began + STEP * 3 <= now) {
+            if let Some(round) =
+                self.world.leaders.last_mut().unwrap().round.take_if(|it| it.began + STEP * 3 <= now)
+            {
                 self.answer(&round);
                 self.rounds.push(round);
             }
@@ -93,11 +95,11 @@ impl Trial {
         let traffic = round.traffic_of.iter().map(|host| (*host, self.traffic)).collect();
         let mut counted = Counted { began: round.began, arrived: arrived.collect(), traffic };
         (self.tamper)(&mut counted);
-        self.world.handle(0, Event::Paths(PathNews::Counted(counted)));
+        self.world.handle(self.world.leaders.len() - 1, Event::Paths(PathNews::Counted(counted)));
     }
 
     /// All roots so far.
-    fn roots(&self) -> Vec<u32> {
+    pub fn roots(&self) -> Vec<u32> {
         let mut roots = Vec::from_iter(
             self.world.log.iter().filter_map(|state| Some(state.topology(NETWORK)?.root()?.0)),
         );
@@ -106,12 +108,12 @@ impl Trial {
     }
 
     /// Centers and standbys.
-    fn roles(&self) -> Vec<u32> {
+    pub fn roles(&self) -> Vec<u32> {
         let stars = self.world.state().topology(NETWORK).unwrap().stars.values();
         stars.flat_map(|star| [Some(star.center.holder), star.standby]).flatten().map(|host| host.0).collect()
     }
 
-    fn alarms(&self) -> Vec<String> {
+    pub fn alarms(&self) -> Vec<String> {
         with_view(&self.world, |view| {
             let all = assess(self.world.state(), view, found(&self.world, None).problems);
             let causes =

@@ -94,6 +94,7 @@ impl Lanes {
                 let meter = HostMeter { label, clock: self.clock.clone(), counters: self.counters.clone() };
                 let forward_state = forward_state(host, session.state(), self.inbox.clone(), meter.clone());
                 tasks.spawn(forward_state.instrument(span.clone()));
+                tasks.spawn(forward_quiet(session.clone(), self.inbox.clone()));
                 tasks
                     .spawn(run_orders(session.clone(), received, self.inbox.clone(), meter).instrument(span));
                 Some(session)
@@ -298,6 +299,13 @@ async fn forward_state(
         reported = loss;
     }
     send(&inbox, Event::SessionLost { host, why: SESSION_PANICKED.to_owned() }).await;
+}
+
+async fn forward_quiet(session: Arc<HostSession>, inbox: mpsc::Sender<Event>) {
+    loop {
+        session.switch_quiet().await;
+        send(&inbox, Event::SwitchQuiet { host: session.host() }).await;
+    }
 }
 
 /// Carries out orders one by one.

@@ -178,7 +178,7 @@ impl Kind {
         matches!(self, Self::FirewallOutdated | Self::FirewallTampered | Self::FirewallConnections)
     }
 
-    /// Whether test packets detect this kind. A new leader needs time to measure before it can report it.
+    /// Whether test packets detect this kind.
     pub fn is_measured(self) -> bool {
         matches!(self, Self::SickHost | Self::SickPath | Self::Saturated | Self::LossyLink)
     }

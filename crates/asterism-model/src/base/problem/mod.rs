@@ -15,6 +15,8 @@ pub use self::{check::Check, kind::Kind, object::Object};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Harm {
     None,
+    /// The leader is still working on it, or finding out. Soon the problem ends, or has another harm.
+    Pending,
     /// Nothing is lost yet, but the next failure would break a guarantee.
     Risk,
     /// VMs lose traffic or isolation, or nobody knows whether they do.
@@ -26,7 +28,7 @@ pub enum Harm {
 impl Harm {
     pub fn severity(self) -> Severity {
         match self {
-            Self::None => Severity::Note,
+            Self::None | Self::Pending => Severity::Note,
             Self::Risk => Severity::Warning,
             Self::Loss | Self::Standstill => Severity::Critical,
         }

@@ -167,8 +167,13 @@ impl NetworkState {
 
     pub(super) fn undrain_host(&mut self, host: &HostRef) -> ApplyResult {
         self.set_standing(host, Standing::Enabled)?;
-        // By undraining, the operator says that the host is in order, so its BFD limit ends too.
-        self.limit_bfd(self.find_host(host)?, self.epoch, 0)
+        // By undraining, the operator says that the host is in order, so its sickness and BFD limit end too.
+        let id = self.find_host(host)?;
+        if self.sickness.contains_key(&id) {
+            self.sickness.remove(&id);
+            self.raise_revision();
+        }
+        self.limit_bfd(id, self.epoch, 0)
     }
 
     pub(super) fn drain_host(&mut self, host: &HostRef) -> ApplyResult {
@@ -244,6 +249,21 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
+    /// No target depends on a sickness, so the revision stays.
+    pub(super) fn record_sickness(
+        &mut self,
+        id: HostId,
+        epoch: u64,
+        record: Option<&crate::state::records::host_record::SicknessRecord>,
+    ) -> ApplyResult {
+        self.require_epoch(epoch)?;
+        match record.filter(|_| self.hosts.contains_key(&id)) {
+            Some(record) => self.sickness.insert(id, record.clone()),
+            None => self.sickness.remove(&id),
+        };
+        Ok(Effect::Done)
+    }
+
     pub(super) fn limit_bfd(&mut self, id: HostId, epoch: u64, min_ms: u32) -> ApplyResult {
         self.require_epoch(epoch)?;
         let Some(before) = self.hosts.get(&id).filter(|host| host.min_bfd_ms != min_ms).cloned() else {
@@ -291,6 +311,7 @@ impl NetworkState {
         if let Some(host) = self.hosts.get(&id) {
             let (label, pool) = (self.host_ref(host), host.pool);
             self.hosts.remove(&id);
+            self.sickness.remove(&id);
             self.remove_preferences_for(id);
             self.raise_revision();
             self.record_event(EventKind::HostForgotten { pool: label.pool, host: label.host });

@@ -196,6 +196,9 @@ impl NetworkState {
             Operation::SetBfdMultiplier { link, epoch, multiplier } => {
                 self.set_bfd_multiplier(*link, *epoch, *multiplier)
             }
+            Operation::RecordSickness { host, epoch, record } => {
+                self.record_sickness(*host, *epoch, record.as_ref())
+            }
             Operation::LimitBfd { host, epoch, min_ms } => self.limit_bfd(*host, *epoch, *min_ms),
             Operation::RecordUplinks { host, epoch, uplinks } => self.record_uplinks(*host, *epoch, *uplinks),
             Operation::RecordGuard { host, epoch, guard, certificate } => {

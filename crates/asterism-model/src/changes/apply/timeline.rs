@@ -57,6 +57,7 @@ impl NetworkState {
         self.tokens.clear();
         self.alarms = Default::default();
         self.history = Default::default();
+        self.sickness = Default::default();
         self
     }
 
@@ -91,6 +92,7 @@ impl NetworkState {
         self.events = current.events;
         self.audit = current.audit;
         self.history = current.history;
+        self.sickness = current.sickness;
         self.tokens = current.tokens;
         self.revoked.extend(current.revoked.iter().cloned());
         for certificate in current.certificates.values() {

@@ -75,8 +75,9 @@ impl NetworkState {
         let mut restored = Shared::default();
         if self.timeline() != before.timeline {
             restored = std::mem::replace(&mut self.unseen, before.unseen);
-            // The hosts may have answered in the other timeline.
-            self.unseen.hosts.clear();
+            // A host may have answered in the other timeline. A restore knows both, but a recovery does not.
+            let knows_both = before.intent.is_some() && self.level >= FeatureLevel::NEW_HOSTS_AFTER_RESTORE;
+            self.unseen.hosts.retain(|host| knows_both && restored.hosts.contains(host));
         } else if self.last_host != before.last_host {
             self.unseen.hosts.extend(self.hosts.keys().filter(|host| host.0 > before.last_host));
         }

@@ -158,6 +158,7 @@ features! {
     6 as FIREWALL_EVENTS, "events for a firewall's lost rules and moved MAC addresses", |operation| matches!(operation, Operation::RecordLostRules { .. });
     6 as MEASURED_PATHS, "measuring the paths between hosts", is_about_paths;
     7 as MAX_REVALIDATOR, "setting max-revalidator on hosts", |operation| matches!(operation, Operation::ChangeSettings(change) if change.set_max_revalidator.is_some());
+    7 as SICKNESS, "sick hosts that a new leader remembers", |operation| matches!(operation, Operation::RecordSickness { .. });
 
     // No operation needs the rest. An older leader would remove these settings from the hosts' tunnels.
     3 as GUESTS_BFD, "BFD between guests", |_| false;
@@ -173,6 +174,7 @@ features! {
     5 as DIFFERENCES, "old and new values in events and the audit trail", |_| false;
     5 as EVENTS_BY_TIMELINE, "numbers of events that a restore does not repeat", |_| false;
     6 as SHARED_GATEWAYS, "gateways on shared tunnels", |_| false;
+    7 as NEW_HOSTS_AFTER_RESTORE, "remembering after a restore which hosts have never answered", |_| false;
     5 as KEPT_DRAINS, "hosts that stay drained when their removal is undone", |_| false;
 }
 

@@ -1,7 +1,8 @@
-//! What has happened: events, outages, alarms and the audit trail.
+//! What has happened: events, outages, the health of hosts, alarms and the audit trail.
 
 pub mod alarms;
 pub mod audit;
 pub mod event;
 pub mod history;
+pub mod host_record;
 pub mod role_text;

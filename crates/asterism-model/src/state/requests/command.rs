@@ -157,6 +157,12 @@ pub enum Operation {
         epoch: u64,
         min_ms: u32,
     },
+    /// Records that a host is sick or recovers. `None` removes its record.
+    RecordSickness {
+        host: HostId,
+        epoch: u64,
+        record: Option<crate::state::records::host_record::SicknessRecord>,
+    },
     /// Sets the BFD multiplier between two pools whose tunnels keep failing briefly. `None` resets it.
     SetBfdMultiplier {
         link: PoolLink,

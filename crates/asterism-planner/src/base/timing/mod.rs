@@ -33,6 +33,9 @@ pub const BFD_REPORT: Duration = secs(1);
 pub const BFD_SKEW: Duration = secs(5);
 /// How long tunnels keep their last state after a restart of their host's database server.
 pub const LAST_STATE: Duration = secs(10);
+/// How long no counter of a switch changes before the session to its host reports that, and repeats the
+/// report. The switch is then asked whether it runs.
+pub const SWITCH_QUIET: Duration = secs(10);
 /// How long a tunnel must work to count as stable. A tunnel that fails sooner after it came up is flapping.
 pub const STABLE_TUNNEL: Duration = secs(10);
 /// After this time without a flap, [`FlapDamping`] counts from zero.
@@ -80,10 +83,11 @@ pub const PROBE_START: Duration = ms(3500);
 
 // Overloaded switches.
 
-/// The longest outage of a tunnel that counts as a false alarm of BFD. A tunnel that is down for longer has
+/// The longest outage of a tunnel that counts as a false failure of BFD. A tunnel that is down for longer has
 /// really failed.
 pub const FALSE_ALARM: Duration = secs(5);
-/// How long the leader remembers a false alarm of BFD.
+/// How long the leader remembers a false failure of BFD. With a longer time, rare pauses would add up to an
+/// overload.
 pub const ALARM_WINDOW: Duration = secs(60);
 /// Brief outages of a host's tunnels are reported as flapping when they add up to this time, which is a tenth
 /// of 30 s.
@@ -129,10 +133,14 @@ pub const PATH_RESULT: Duration = secs(60);
 pub const TRAFFIC_KNOWN: Duration = secs(12);
 /// How long the comparison of paths may look for a lossy host before the loss is reported without one.
 pub const BLAME: Duration = secs(25);
-/// How long a new leader may take to find the faults that the last one knew.
+/// How long a new leader needs for a conclusive result of a path. The faults that earlier leaders have found
+/// stand until it has one, however long that takes.
 pub const REMEASURING: Duration = secs(40);
-/// How long a host that was sick must be well before it gets a role.
+/// How long a host that was sick must be well before it gets a role. Each relapse doubles this.
 pub const RECOVERY: Duration = secs(120);
+/// After a host has been well for this long, a new sickness is no relapse. It covers a fault that returns
+/// with each day's load.
+pub const RELAPSE_MEMORY: Duration = secs(48 * 3600);
 /// Loss that begins so soon after a host has replaced a sick center may come from the star's traffic.
 pub const LOSS_WITH_ROLE: Duration = secs(20);
 
@@ -205,7 +213,7 @@ pub const POOL_SAVE: Duration = secs(1);
 /// The delay between saves, each of which copies the whole database to every host. Only the loss of our CA's
 /// record can't be repaired automatically.
 pub const POOL_SAVE_AGAIN: Duration = secs(60);
-/// How long a pool may take to create the next bridge on a host.
+/// How long a pool may take to create the next bridge on a host, or to make its hosts listen.
 pub const POOL_WORK: Duration = secs(30);
 /// How long changes of hosts' tunnels are collected before they are written to `tunnel.status`.
 pub const STATUS_DELAY: Duration = secs(1);

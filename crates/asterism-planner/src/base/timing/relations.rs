@@ -33,6 +33,8 @@ const _: () = {
     within(&[RECLAIM, RECLAIM], contact, "the test for duplicate hosts would outlast a takeover");
     within(&[SWITCH_RECONNECT, BFD_REPORT], LAST_STATE, "a database restart would look like a failure");
 
+    let stopped_switch = [SWITCH_QUIET, SWITCH_QUIET, SWITCH_QUIET, come_up];
+    within(&stopped_switch, secs(45), "the alarm for a stopped switch would take more than a minute");
     within(&[BFD_START], BOND_START, "a new bond would not wait for its first uplink");
     within(&[BOND_START, BFD_START], come_up, "a bond's other uplinks would count as failed");
     within(&[RELEARNING], PATCH_HOLD, "a standby would return before its failover is flushed");
@@ -62,7 +64,7 @@ const _: () = {
     within(&[REVALIDATION], COUNTING, "packets that are not counted yet would look lost");
     within(&[BRIDGE_CALL, ROUND], PATH_PROOF, "a wait would end before the first test");
     within(&[ROUND, TRAFFIC_KNOWN], BLAME, "a path would be blamed before its hosts can be");
-    within(&[BRIDGE_CALL, ROUND, BLAME], REMEASURING, "a new leader would end alarms that still hold");
+    within(&[BRIDGE_CALL, ROUND, BLAME], REMEASURING, "a new leader would need longer to find a fault again");
     within(&[REMEASURING], secs(60), "PATHS promises that `verify` fails within a minute");
 
     within(&[IKE_COLLISION], IPSEC_TIMEOUT, "a repair would interrupt daemons that are about to connect");

@@ -21,7 +21,7 @@ pub fn absences(state: &NetworkState, lanes: &[LaneStatus], now: Timestamp) -> A
     };
     let is_empty = |lane: &&LaneStatus| match lane.picture {
         Some(_) => !last_ports(lane, None).any(|port| port.has_device()),
-        None => known.empty_hosts.contains(&lane.host),
+        None => state.host_record(lane.host).was_empty,
     };
     let empty_hosts = lanes.iter().filter(is_away).filter(is_empty).map(|lane| lane.host).collect();
     Absences { maintenance: maintenance.collect(), empty_hosts }

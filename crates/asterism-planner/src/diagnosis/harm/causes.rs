@@ -72,7 +72,7 @@ pub(super) fn find(
 /// the others.
 fn add_repetitions(problems: &[Problem], causes: &mut BTreeMap<ProblemIndex, ProblemIndex>) {
     let is_repeated = |it: &Problem| {
-        REPEATED_PER_NETWORK.contains(&it.kind) && it.network.is_some() && it.harm > Harm::None
+        REPEATED_PER_NETWORK.contains(&it.kind) && it.network.is_some() && it.harm >= Harm::Risk
     };
     let mut left = Vec::from_iter(
         (0..problems.len()).filter(|at| is_repeated(&problems[*at]) && !causes.contains_key(at)),
@@ -106,7 +106,7 @@ impl<'a> CauseFinder<'a> {
         problems: &'a [Problem],
     ) -> Self {
         let of_kind =
-            |kind| problems.iter().zip(0..).filter(move |(it, _)| it.kind == kind && it.harm > Harm::None);
+            |kind| problems.iter().zip(0..).filter(move |(it, _)| it.kind == kind && it.harm >= Harm::Risk);
         let of_pools = of_kind(Kind::PoolUnreachable).chain(of_kind(Kind::PoolsApart));
         let of_pools = of_pools.map(|(it, at)| (it.pools.as_slice(), at)).collect();
         let mut failed = BTreeMap::new();

@@ -54,7 +54,7 @@ pub fn assess<'a>(state: &'a NetworkState, view: View<'a>, problems: Vec<Problem
     }));
     for (effect, cause) in causes {
         all[cause].problem.harm = all[cause].problem.harm.max(all[effect].problem.harm);
-        all[cause].is_maintenance &= all[cause].problem.harm == Harm::None;
+        all[cause].is_maintenance &= all[cause].problem.harm < Harm::Risk;
         all[effect].cause = Some(all[cause].id.clone());
     }
     all.iter_mut().filter(|it| it.is_maintenance).for_each(|it| mark_maintenance(view, &mut it.problem));
@@ -73,10 +73,14 @@ fn assess_alone<'a>(
         && problem.severity <= Severity::Degraded
         && !hosts.is_empty()
         && hosts.iter().all(is_expected);
-    if spares_vms {
+    if spares_vms && problem.harm >= Harm::Risk {
         // The next VM that starts there would be harmed.
         let is_risk = !is_maintenance && (problem.severity != Severity::Note || has_center);
         problem.harm = problem.harm.min(if is_risk { Harm::Risk } else { Harm::None });
+    }
+    if problem.harm == Harm::Loss {
+        // No verification passes while VMs lose traffic.
+        problem.severity = problem.severity.min(Severity::Degraded);
     }
     let is_affected = problem.harm == Harm::Loss || !problem.ports.is_empty();
     let (vms, vms_at_risk) = if is_affected { (vms, Vec::new()) } else { (Vec::new(), vms) };
@@ -98,7 +102,7 @@ fn is_returning(view: View<'_>, host: HostId) -> bool {
 /// before a returning host works.
 fn mark_maintenance(view: View<'_>, problem: &mut Problem) {
     if problem.host.into_iter().chain(problem.peer).any(|host| is_returning(view, host)) {
-        problem.severity = Severity::ComingUp;
+        (problem.harm, problem.severity) = (Harm::Pending, Severity::ComingUp);
         problem.text += "; the host is returning from maintenance";
     } else {
         problem.severity = Severity::Note;

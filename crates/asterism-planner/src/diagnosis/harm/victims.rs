@@ -12,9 +12,8 @@ use asterism_model::{
 
 use crate::{
     diagnosis::{
-        unseen::has_never_answered,
         verify::{Problem, View},
-        vms::{VmPort, last_ports, running_ports},
+        vms::{VmPort, known_vms, running_ports},
     },
     evidence::Member,
     rows::target::Targets,
@@ -52,7 +51,7 @@ impl<'a, 'b> VictimFinder<'a, 'b> {
     }
 
     pub fn of(&mut self, problem: &Problem) -> Dependents<'a> {
-        if problem.harm == Harm::None {
+        if problem.harm < Harm::Risk {
             return Dependents::default();
         }
         let is_of_network = problem.kind.breaks_isolation() || problem.kind == Kind::Gateway;
@@ -189,25 +188,15 @@ impl<'a, 'b> VictimFinder<'a, 'b> {
 /// The VMs of all hosts. A host that does not answer counts with its last VMs, apart from those that have
 /// started elsewhere.
 fn inventory<'a>(state: &'a NetworkState, view: View<'a>) -> VmsByHost<'a> {
-    let outages = state.history().outages.iter().filter(|outage| !outage.vms.is_empty());
-    let outages = BTreeMap::from_iter(outages.filter_map(|it| Some((it.fault.host()?, &**it))));
     let address = |vm: &VmPort<'a>| (!vm.guest.mac.is_empty()).then_some((vm.network, &vm.guest.mac));
     let running =
         BTreeSet::from_iter(view.lanes.iter().flat_map(running_ports).filter_map(|vm| address(&vm)));
     let mut all = VmsByHost::new();
     for lane in view.lanes {
-        let outage = outages.get(&lane.host).copied();
-        let is_empty =
-            state.alarms().absences.empty_hosts.contains(&lane.host) || has_never_answered(state, lane);
         let has_left =
             |vm: &VmPort<'a>| !lane.evidence.answers() && address(vm).is_some_and(|it| running.contains(&it));
-        if lane.picture.is_some() || outage.is_some() || is_empty {
-            all.insert(
-                lane.host,
-                last_ports(lane, outage)
-                    .filter(|vm| vm.has_device() && !vm.is_waiting && !has_left(vm))
-                    .collect(),
-            );
+        if let Some(vms) = known_vms(state, lane) {
+            all.insert(lane.host, vms.filter(|vm| !vm.is_waiting && !has_left(vm)).collect());
         }
     }
     all

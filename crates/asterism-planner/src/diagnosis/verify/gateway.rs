@@ -135,12 +135,6 @@ impl Inspector<'_> {
             true => "",
             false => "it returns when its tunnel to the root works, with Open vSwitch 2.14 or later",
         };
-        self.report_with(
-            Severity::Note,
-            Kind::Detour,
-            Place::network(network.id).at(end.host),
-            text,
-            remedy.into(),
-        );
+        self.report_detour(Place::network(network.id).at(end.host), text, remedy.into());
     }
 }

@@ -34,12 +34,11 @@ use crate::{
     },
 };
 
+pub use super::waits::{pending, unproven_mtu};
 pub use asterism_model::problem::Kind;
 use checked::CheckedNetworks;
 use flapping::detection_time;
-pub use full_size::unproven_mtu;
 pub use late_learning::late_learning_notes;
-pub use pending::pending;
 pub use problem::{Place, Problem, Severity, Verification};
 pub use shared::{exposing_ports, guest_tags_note, is_detached};
 pub use slowed::slowed_failover;
@@ -71,7 +70,8 @@ pub fn verify(state: &NetworkState, view: View<'_>, only: Option<NetworkId>) -> 
     verify_within(state, view, &scope)
 }
 
-fn verify_within(state: &NetworkState, view: View<'_>, scope: &Scope) -> Verification {
+/// Checks these networks.
+pub fn verify_within(state: &NetworkState, view: View<'_>, scope: &Scope) -> Verification {
     let targets = Targets::of(state);
     let verdicts = judge(state, view.evidence, view.timeouts, view.now);
     let checked = CheckedNetworks::of(state, scope);
@@ -104,6 +104,7 @@ fn verify_within(state: &NetworkState, view: View<'_>, scope: &Scope) -> Verific
     inspector.inspect_pools(owners);
     inspector.verification.problems.iter_mut().for_each(|problem| checked.resolve(problem));
     inspector.inspect_paths();
+    inspector.inspect_unproven_paths();
     inspector.verification.problems.sort();
     inspector.verification
 }
@@ -135,6 +136,12 @@ impl Inspector<'_> {
         self.verification.problems.push(Problem { harm, ..problem });
     }
 
+    /// Reports a host that does not use its first uplink. Without a `remedy`, the leader is steering it back.
+    fn report_detour(&mut self, place: Place, text: String, remedy: String) {
+        let harm = if remedy.is_empty() { Harm::Pending } else { Harm::None };
+        self.report_harmful(harm, place.problem(Severity::Note, Kind::Detour, text, remedy));
+    }
+
     /// Reports one problem for all of these networks, if there are any.
     fn report_for(&mut self, networks: &[NetworkId], problem: Problem) {
         if let [first, others @ ..] = networks {
@@ -154,15 +161,23 @@ impl Inspector<'_> {
         self.view.lane(host)
     }
 
+    fn awaits_first_contact(&self, host: HostId) -> bool {
+        self.view.evidence.awaits_first_contact(self.state, host, self.view.now)
+    }
+
     fn inspect_host(&mut self, host: &Host) {
         let (id, label) = (host.id, self.label(host.id));
         if self.lane(id).is_none_or(LaneStatus::is_untried) && !self.view.evidence.answers(id) {
             let text = format!("{label}: the leader is still connecting to it");
             return self.report(Severity::ComingUp, Kind::Unreachable, Place::host(id), text);
         }
+        if self.awaits_first_contact(id) {
+            let text = format!("{label}: its pool is making it listen for the controllers");
+            return self.report(Severity::ComingUp, Kind::Unreachable, Place::host(id), text);
+        }
         if !self.view.evidence.answers(id) {
-            let (severity, word) = if self.reached.get_or_init(|| self.view.evidence.reached()).contains(&id)
-            {
+            let reached = || self.view.evidence.reached(|peer| self.is_switch_running(peer));
+            let (severity, word) = if self.reached.get_or_init(reached).contains(&id) {
                 (Severity::Degraded, "; its tunnels are up")
             } else {
                 (Severity::Broken, ", and no tunnel to it is up")
@@ -184,18 +199,6 @@ impl Inspector<'_> {
         self.inspect_obstacles(id, &label);
         self.inspect_members(host, &label);
         self.inspect_rows(id, &label);
-    }
-
-    /// Reports an `ovs-vswitchd` that does not apply its rows. The database also answers when the switch has
-    /// stopped.
-    fn inspect_switch(&mut self, id: HostId, label: &str) {
-        let lags_since = self.lane(id).and_then(|lane| lane.lags_since);
-        if lags_since.is_some_and(|since| since + self.view.timeouts.come_up <= self.view.now) {
-            let text = format!(
-                "{label}: ovs-vswitchd has not applied its configuration: it has stopped or hangs; restart it"
-            );
-            self.report(Severity::Broken, Kind::InterfaceError, Place::host(id), text);
-        }
     }
 
     /// Reports an old Open vSwitch. This is only a note, since such hosts work within their limits.
@@ -353,7 +356,8 @@ impl Inspector<'_> {
         for finding in self.view.findings.iter().filter(|finding| finding.network() == network.id) {
             if matches!(finding, Finding::Waiting { .. }) {
                 let text = format!("network {name}: {}", finding.describe(self.state));
-                self.report(Severity::Note, Kind::Moving, place, text);
+                let harm = if finding.delays_conversion() { Harm::Pending } else { Harm::None };
+                self.report_harmful(harm, place.problem(Severity::Note, Kind::Moving, text, String::new()));
             }
         }
     }
@@ -362,17 +366,17 @@ impl Inspector<'_> {
 mod binding;
 mod checked;
 mod flapping;
-mod full_size;
 mod gateway;
 mod late_learning;
 mod links;
 mod paths;
-mod pending;
 mod pools;
 mod problem;
 mod removals;
 mod shared;
 mod slowed;
 mod stars;
+mod switch;
 mod traffic;
+mod unproven_paths;
 mod vlan_proof;

@@ -30,7 +30,7 @@ impl Inspector<'_> {
     pub(super) fn inspect_paths(&mut self) {
         let (evidence, targets) = (self.view.evidence, self.targets);
         if evidence.measured.hosts.is_empty() {
-            return self.inspect_open_alarms();
+            return;
         }
         let (mut used, mut areas) = (BTreeMap::new(), BTreeSet::new());
         for fabric in self.checked.owners.iter().filter_map(|owner| Fabric::of(targets.members(), owner)) {
@@ -66,7 +66,6 @@ impl Inspector<'_> {
         self.verification.measured_paths = times.clone().count();
         self.verification.oldest_measurement = times.min().map(|at| self.view.now.since(at));
         self.inspect_unmeasured(&used);
-        self.inspect_open_alarms();
     }
 
     /// The fault of a path that no sick host explains. `None` also while a comparison with other paths may
@@ -225,25 +224,6 @@ impl Inspector<'_> {
         let text = format!("the paths of {hosts} are not measured; {}: {why}", self.label(*first));
         let remedy = "PATHS: Paths are not measured; or run `asterctl settings --measure-paths off`".into();
         self.report_with(Severity::Note, Kind::NotMeasured, Place::default(), text, remedy);
-    }
-
-    /// Reports that a new leader is still measuring. It has no results yet, and must not call a fault mended
-    /// that the last leader has found.
-    fn inspect_open_alarms(&mut self) {
-        let is_found = |it: &Problem| it.kind.is_measured() && it.severity == Severity::Degraded;
-        if Some(self.view.now) < self.view.evidence.measured.inherits_faults_until
-            && !self.verification.problems.iter().any(is_found)
-        {
-            let text =
-                "the last leader found paths that lose packets, and this one is still measuring".into();
-            self.report_with(
-                Severity::ComingUp,
-                Kind::NotMeasured,
-                Place::default(),
-                text,
-                "see `asterctl alarm list`".into(),
-            );
-        }
     }
 }
 

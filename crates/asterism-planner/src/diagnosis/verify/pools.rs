@@ -45,8 +45,11 @@ impl Inspector<'_> {
     /// The problem of an unreachable pool; `None` until the leader has tried each of its hosts.
     fn unreachable(&self, pool: PoolId) -> Option<Problem> {
         let lanes = self.state.hosts_of(pool).filter(|host| host.is_participant());
-        let lanes: Option<Vec<_>> =
-            lanes.map(|host| self.lane(host.id).filter(|it| !it.is_untried())).collect();
+        let lanes: Option<Vec<_>> = lanes
+            .map(|host| {
+                self.lane(host.id).filter(|it| !it.is_untried() && !self.awaits_first_contact(it.host))
+            })
+            .collect();
         let (lanes, label) = (lanes?, self.state.pool_label(pool));
         let mut text = format!("pool {label} is unreachable: none of its {} hosts reports", lanes.len());
         text += match self.verdicts.joined.iter().any(|link| link.pools().contains(&pool)) {

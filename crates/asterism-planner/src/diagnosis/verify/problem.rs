@@ -118,7 +118,8 @@ impl Place {
             harm: match severity {
                 Severity::Broken => Harm::Loss,
                 Severity::Degraded => Harm::Risk,
-                Severity::ComingUp | Severity::Note => Harm::None,
+                Severity::ComingUp => Harm::Pending,
+                Severity::Note => Harm::None,
             },
         }
     }

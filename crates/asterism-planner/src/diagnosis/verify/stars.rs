@@ -18,8 +18,10 @@ impl Inspector<'_> {
             let place = Place::network(network.id).in_pool(*pool);
             match topology.and_then(|topology| topology.stars.get(pool)) {
                 None => {
-                    let is_coming =
-                        |host: &&Host| self.pool_delay(host.id, network.id) == Some(Severity::ComingUp);
+                    let is_coming = |host: &&Host| {
+                        self.pool_delay(host.id, network.id) == Some(Severity::ComingUp)
+                            || self.awaits_first_contact(host.id)
+                    };
                     let (severity, what) = if self.state.hosts_of(*pool).next().is_none() {
                         (Severity::Degraded, "has no hosts yet")
                     } else if hosts.iter().any(is_coming) {
@@ -62,13 +64,7 @@ impl Inspector<'_> {
                 WayBack::Silent(silent) => format!("it returns when {} answers", self.label(silent)),
                 WayBack::None => format!("it returns when the path through {first} works"),
             };
-            self.report_with(
-                Severity::Note,
-                Kind::Detour,
-                Place::network(network.id).at(host.id),
-                text,
-                remedy,
-            );
+            self.report_detour(Place::network(network.id).at(host.id), text, remedy);
         }
     }
 

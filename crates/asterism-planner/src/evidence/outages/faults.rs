@@ -52,8 +52,9 @@ impl<'a> Faults<'a> {
             // Hosts of an XCP-ng pool listen only once the pool has a network.
             SessionEvidence::Awaited { since, why } => {
                 let is_used = state.pool_of(host).is_some_and(|pool| used.contains(&pool));
-                (is_used && !evidence.hosts[&host].is_queued && *since + timeouts.silence <= now)
-                    .then_some(why)
+                let is_excused =
+                    evidence.hosts[&host].is_queued || evidence.awaits_first_contact(state, host, now);
+                (is_used && !is_excused && *since + timeouts.silence <= now).then_some(why)
             }
         };
         let mut present = BTreeMap::new();

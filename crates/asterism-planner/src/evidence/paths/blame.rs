@@ -39,7 +39,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use asterism_model::{NetworkState, PoolId, PoolLink};
 
 use super::{End, Fault, Pair, PathHistory, PathTable};
-use crate::base::{tick::Tick, timing};
+use crate::base::tick::Tick;
 
 /// The number of bad paths from which a whole pool may be blamed. Fewer could be the paths of one host.
 const MIN_PATHS_TO_BLAME_POOL: usize = 3;
@@ -70,7 +70,7 @@ pub enum Culprit {
 
 impl PathTable {
     /// Decides anew which hosts are sick or suspected, and what is to blame for each remaining fault.
-    pub(super) fn assign_blame(&mut self, state: &NetworkState, now: Tick) {
+    pub(super) fn assign_blame(&mut self, state: &NetworkState) {
         let paths = self.paths.iter().take(if self.is_troubled() { usize::MAX } else { 0 });
         let comparison = PathComparison::of(state, paths.map(|(pair, path)| (*pair, &path.history)));
         let mut sick = BTreeMap::new();
@@ -90,19 +90,23 @@ impl PathTable {
             .filter(|end| comparison.is_suspect(*end, is_unexplained))
             .collect();
         for end in Vec::from_iter(self.sick.keys().copied().filter(|end| !sick.contains_key(end))) {
-            self.recover(end, now);
+            self.drop_blame(end);
         }
         self.sick = sick;
         self.paths.iter_mut().for_each(|(pair, path)| path.culprit = culprits.get(pair).copied());
     }
 
-    /// Ends the sickness of a host, when it has no fault left or one of its paths has healed. Its other paths
-    /// lose their history, so that their old losses blame nobody else.
-    pub(super) fn recover(&mut self, end: End, now: Tick) {
+    /// Ends the sickness of a host, since one of its paths has healed.
+    pub(super) fn recover(&mut self, end: End) {
+        self.healed.extend(self.sick.contains_key(&end).then_some(end));
+        self.drop_blame(end);
+    }
+
+    /// Stops blaming a host. Its paths lose their history, so that their old losses blame nobody else.
+    fn drop_blame(&mut self, end: End) {
         if self.sick.remove(&end).is_none() {
             return;
         }
-        self.recovering.insert(end, now + timing::RECOVERY);
         for (pair, path) in self.paths.iter_mut().filter(|(pair, _)| pair.contains(&end)) {
             if !pair.iter().any(|end| self.sick.contains_key(end)) {
                 path.history = PathHistory::default();

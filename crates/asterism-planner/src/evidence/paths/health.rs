@@ -3,7 +3,8 @@
 use std::fmt;
 
 use asterism_model::{
-    Detection, Host, HostId, NetworkState, PoolLink, PrivateNetwork, path_bridge::TrafficLevel,
+    Detection, Host, HostId, NetworkState, PoolLink, PrivateNetwork, host_record::SicknessStage,
+    path_bridge::TrafficLevel,
 };
 
 use super::{Culprit, End, Fault, PathTable};
@@ -15,11 +16,11 @@ use crate::{
 /// How fit a host is for a role, from best to worst. Even the worst is better than no center.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Health {
-    /// No fault is known. A host that is not measured also counts as well.
+    /// No leader has found a fault, or the host has recovered from it.
     Well,
     /// Several paths of the host have lost packets, and the cause is not known yet.
     Suspected,
-    /// The host was sick less than [`timing::RECOVERY`] ago.
+    /// The host was sick less than [`timing::RECOVERY`] ago, or longer ago after a relapse.
     Recovering,
     /// The host's BFD had to be slowed, but the host need not be the cause.
     Slowed,
@@ -44,7 +45,11 @@ impl fmt::Display for Health {
         match self {
             Self::Well => f.write_str("able"),
             Self::Suspected => f.write_str("being examined: test packets to several hosts were lost"),
-            Self::Recovering => write!(f, "recovering: it must be well for {:?}", timing::RECOVERY),
+            Self::Recovering => write!(
+                f,
+                "recovering: it must be well for {:?}, and longer after a relapse",
+                timing::RECOVERY
+            ),
             Self::Slowed => f.write_str("passed over while its BFD is slowed"),
             Self::Stalling => f.write_str("sick: its BFD had to be slowed"),
             Self::Lossy => f.write_str("sick: it loses packets"),
@@ -56,15 +61,16 @@ impl fmt::Display for Health {
 impl PathTable {
     /// How fit a host is for a role in this owner of tunnels.
     pub fn health(&self, state: &NetworkState, owner: &PrivateNetwork, host: &Host) -> Health {
-        let Some(end) = self.hosts.get(&host.id).and_then(|_| End::of(state, owner, host.id)) else {
-            return Health::Well;
-        };
-        match self.sick.get(&end).map(|it| it.fault).filter(|it| it.affects(self.largest_payload_of(owner))) {
+        let Some(end) = End::of(state, owner, host.id) else { return Health::Well };
+        let is_slowed = is_slowed(host) && self.hosts.contains_key(&host.id);
+        let is_recovering =
+            self.records.get(&host.id).is_some_and(|it| it.stage == SicknessStage::Recovering);
+        match self.recorded_fault(end).filter(|it| it.affects(self.largest_payload_of(owner))) {
             Some(Fault::Limit { .. }) => Health::DropsLargePackets,
             Some(Fault::Loss(_)) => Health::Lossy,
-            None if is_slowed(host) && self.stalling.contains(&host.id) => Health::Stalling,
-            None if is_slowed(host) => Health::Slowed,
-            None if self.recovering.contains_key(&end) => Health::Recovering,
+            None if is_slowed && self.stalling.contains(&host.id) => Health::Stalling,
+            None if is_slowed => Health::Slowed,
+            None if is_recovering => Health::Recovering,
             None if self.suspects.contains(&end) => Health::Suspected,
             None => Health::Well,
         }
@@ -81,7 +87,8 @@ impl PathTable {
 
     /// Whether test packets show that the host loses packets of any size.
     pub(crate) fn is_lossy(&self, host: HostId) -> bool {
-        self.sick.iter().any(|(end, it)| end.host == host && matches!(it.fault, Fault::Loss(_)))
+        let mut faults = self.records.get(&host).into_iter().flat_map(|record| record.faults());
+        faults.any(|fault| matches!(fault.defect.into(), Fault::Loss(_)))
     }
 
     /// Whether test packets show that a link between pools loses packets of any size.

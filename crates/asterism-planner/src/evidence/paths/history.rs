@@ -23,6 +23,9 @@ const REMEMBERED_TESTS: usize = 16;
 /// The number of tests that must show a loss or an MTU limit before it is a fault. A failover or a stall of a
 /// switch spoils one test. Each further test delays the replacement of a sick center by a round.
 const MIN_TESTS_FOR_FAULT: usize = 3;
+/// The number of tests after which a path without a fault is known to work. They have at least
+/// [`CLEAN_AFTER_TROUBLE`] packets.
+const CONCLUSIVE_TESTS: usize = 12;
 /// The packets that one direction must lose for a fault, apart from those of its worst test. A test has so
 /// few packets that a single loss exceeds [`FAULT_PER_MILLE`]. A higher value would find slight loss later.
 const MIN_LOST_PACKETS: u32 = 4;
@@ -119,6 +122,11 @@ struct MtuSearch {
 impl PathHistory {
     pub fn measured_at(&self) -> Option<Tick> {
         self.samples.back().map(|sample| sample.at)
+    }
+
+    /// Whether the path has had enough tests to show any fault.
+    pub fn is_conclusive(&self) -> bool {
+        self.samples.len() >= CONCLUSIVE_TESTS
     }
 
     pub fn troubled_since(&self) -> Option<Tick> {

@@ -12,6 +12,7 @@
 //! | `round` | which of them are tested next, within the budget |
 //! | `history` | whether one path has a fault |
 //! | `blame` | whose fault that is |
+//! | `records` | when a host is sick, and when it has recovered |
 //! | `health` | what follows for the roles of a host |
 //!
 //! The reconciler keeps the [`PathTable`] and ends its waits, so readers need no clock.
@@ -19,6 +20,7 @@
 mod blame;
 mod health;
 mod history;
+mod records;
 mod round;
 mod survey;
 
@@ -28,8 +30,8 @@ use std::{
 };
 
 use asterism_model::{
-    Encapsulation, HostId, NetworkId, NetworkState, PrivateNetwork, alarms::Alarm, path_bridge::TrafficLevel,
-    problem::Kind,
+    Encapsulation, HostId, NetworkId, NetworkState, PrivateNetwork, host_record::SicknessRecord,
+    path_bridge::TrafficLevel,
 };
 
 pub(crate) use self::health::is_slowed;
@@ -66,13 +68,10 @@ pub type Pair = [End; 2];
 pub struct PathTable {
     /// The revision of the state that `paths` follow from.
     pub revision: u64,
-    /// Set if the previous leader has left an alarm about paths: the time by which this leader will have its
-    /// own results.
-    pub inherits_faults_until: Option<Tick>,
     /// The hosts that should have a bridge for test packets. Empty if nothing is measured.
     pub hosts: BTreeMap<HostId, Readiness>,
     pub paths: BTreeMap<Pair, MeasuredPath>,
-    /// The hosts that are to blame for the faults of their paths.
+    /// The hosts that the present results blame. [`Self::records`] also has those whose results are gone.
     pub sick: BTreeMap<End, Sickness>,
     /// For each owner of tunnels: the largest payload of its frames.
     sizes: BTreeMap<NetworkId, u16>,
@@ -80,8 +79,12 @@ pub struct PathTable {
     successors: BTreeSet<(NetworkId, HostId)>,
     /// The hosts with several troubled paths whose cause is not known yet.
     suspects: BTreeSet<End>,
-    /// The hosts that were sick, and until when elections pass them over.
-    recovering: BTreeMap<End, Tick>,
+    /// The hosts that are or were sick.
+    records: BTreeMap<HostId, SicknessRecord>,
+    /// The sick ends of which a path has healed since the records were last updated.
+    healed: BTreeSet<End>,
+    /// Since when this leader has known each host with a record to be well.
+    well_since: BTreeMap<HostId, Tick>,
     /// When this leader slowed the BFD of a host. The entry ends when the leader knows whether traffic was
     /// the cause.
     slowed_at: BTreeMap<HostId, Tick>,
@@ -156,15 +159,9 @@ impl MeasuredPath {
 }
 
 impl PathTable {
-    /// The table of a leader that begins to measure.
-    pub(crate) fn new(state: &NetworkState, now: Tick) -> Self {
-        // The warning about a lossy link may come from BFD alone, so only its critical alarm counts.
-        let is_measured = |alarm: &Alarm| {
-            let kind = alarm.field("alarm").parse().unwrap_or(Kind::Unspecified);
-            kind.is_measured() && (alarm.is_critical || kind != Kind::LossyLink)
-        };
-        let has_faults = state.measures_paths() && state.alarms().open.values().any(|it| is_measured(it));
-        Self { inherits_faults_until: has_faults.then(|| now + timing::REMEASURING), ..Self::default() }
+    /// A table without results, in which only these records stand.
+    pub(crate) fn with_records(records: BTreeMap<HostId, SicknessRecord>) -> Self {
+        Self { records, ..Self::default() }
     }
 
     /// The path of a network's tunnel between two hosts, if it is measured.
@@ -227,21 +224,26 @@ impl PathTable {
             path.asked_at.take_if(|at| *at + timing::PATH_PROOF <= heard);
             let is_ready = pair.iter().all(|end| self.hosts.get(&end.host) == Some(&Readiness::Ready));
             let is_old = path.history.measured_at().is_some_and(|at| at + timing::PATH_RESULT <= heard);
-            if is_old && (!is_ready || path.is_uncounted || path.is_silent()) {
+            // A path that only waits for its turn keeps its result, since large clusters test a sample.
+            let is_stuck = !is_ready
+                || path.is_uncounted
+                || path.is_silent()
+                || path.tested_at > path.history.measured_at();
+            if is_old && is_stuck {
                 path.history = PathHistory::default();
             }
         }
-        self.recovering.retain(|_, until| now < *until);
         self.saturated_at.retain(|_, at| now < *at + timing::PATH_RESULT);
     }
 
     /// Ends waits, assigns blame, and judges slowed hosts. Returns whether elections may have another result
     /// than before. The leader has read all answers up to `heard`.
     pub(crate) fn review(&mut self, state: &NetworkState, now: Tick, heard: Tick) -> bool {
-        let doubts = |it: &Self| (it.suspects.clone(), it.recovering.clone(), it.stalling.clone());
+        let doubts = |it: &Self| (it.suspects.clone(), it.records.clone(), it.stalling.clone());
         let before = doubts(self);
         self.expire(now, heard);
-        self.assign_blame(state, now);
+        self.assign_blame(state);
+        self.update_records(state, now);
         self.judge_slowed(state, now);
         before != doubts(self) || !self.sick.is_empty()
     }

@@ -27,6 +27,8 @@ pub enum Event {
     SessionLost { host: HostId, why: String },
     /// A host without a session accepts connections, and other hosts are read first.
     Queued { host: HostId },
+    /// A host's switch has changed no counter for [`timing::SWITCH_QUIET`](crate::timing::SWITCH_QUIET).
+    SwitchQuiet { host: HostId },
     /// The result of [`Action::Claim`].
     Claimed { host: HostId, fence: Fence, outcome: ClaimOutcome },
     /// The result of [`Action::Transact`], identified by its fence, since no two transactions share one.

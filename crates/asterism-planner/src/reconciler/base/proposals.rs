@@ -70,6 +70,8 @@ pub enum ReportKey {
     ProtectedPorts(HostId),
     /// Whether the host's IPsec guard is active.
     Guard(HostId),
+    /// Whether the host is sick, or recovers.
+    Sickness(HostId),
     /// The network is released, and no row has our key.
     NetworkRelease(NetworkId),
     /// The VLAN to which the network's gateway is bound.
@@ -84,6 +86,7 @@ impl ReportKey {
             Operation::RecordUplinks { host, .. } => Some(Self::Uplinks(host)),
             Operation::RecordProtectedPorts { host, .. } => Some(Self::ProtectedPorts(host)),
             Operation::RecordGuard { host, .. } => Some(Self::Guard(host)),
+            Operation::RecordSickness { host, .. } => Some(Self::Sickness(host)),
             Operation::ForgetNetwork { network, .. } => Some(Self::NetworkRelease(network)),
             Operation::BindGateway { network, .. } => Some(Self::GatewayBinding(network)),
             _ => None,
@@ -140,6 +143,7 @@ impl Proposals {
             ReportKey::HostRemoval(host)
             | ReportKey::Uplinks(host)
             | ReportKey::ProtectedPorts(host)
+            | ReportKey::Sickness(host)
             | ReportKey::Guard(host) => state.hosts().contains_key(host),
             ReportKey::GatewayBinding(network) => {
                 let gateway = state.networks().get(network).and_then(|it| it.gateway.as_ref());

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
-    Encapsulation, HostId, NetworkId,
+    Encapsulation, HostId, NetworkId, NetworkState,
     target::{carrier_network, is_carrier_network},
 };
 
@@ -37,6 +37,8 @@ pub enum StaleComparison<'a> {
     Carriers(HostId),
     /// The comparison of one host's bridge for test packets.
     PathBridge(HostId),
+    /// Any comparison of one host, whose transaction then asks the switch whether it runs.
+    QuietSwitch(HostId),
     /// Each comparison that withheld a tunnel in these networks.
     Withheld(&'a Scope),
     /// Each comparison that withheld a tunnel at this host, or a carrier at any host.
@@ -54,9 +56,12 @@ impl Lanes {
                     lane.schedule(scope);
                 }
             }
-            // The bridge waits for the comparison that brings the new networks.
-            StaleComparison::PathBridge(host) if self.get(host).is_some_and(Lane::has_deferred) => {}
-            StaleComparison::Carriers(host) | StaleComparison::PathBridge(host) => {
+            // These wait for the comparison that brings the new networks.
+            StaleComparison::PathBridge(host) | StaleComparison::QuietSwitch(host)
+                if self.get(host).is_some_and(Lane::has_deferred) => {}
+            StaleComparison::Carriers(host)
+            | StaleComparison::PathBridge(host)
+            | StaleComparison::QuietSwitch(host) => {
                 // Any comparison includes these.
                 let any = carrier_network(Encapsulation::default(), 0);
                 self.invalidate(StaleComparison::Networks(host, Scope::of(any)));
@@ -70,6 +75,29 @@ impl Lanes {
             StaleComparison::KeptFor(host) => self.for_each_postponing(|blocker, lane| {
                 lane.schedule_kept(|peers| blocker == host || peers.contains(&host));
             }),
+        }
+    }
+
+    /// Takes a report of unchanged counters. A switch without a bridge of ours need not run.
+    pub fn note_quiet_switch(&mut self, host: HostId, can_ask: bool, now: Tick) {
+        let has_bridge = |it: &Picture| it.bridges.values().any(|bridge| bridge.network.is_some());
+        let Some(lane) =
+            self.all.get_mut(&host).filter(|lane| lane.picture().is_some_and(|it| has_bridge(it)))
+        else {
+            return;
+        };
+        if lane.switch.note_quiet(now) && can_ask {
+            self.invalidate(StaleComparison::QuietSwitch(host));
+        }
+    }
+
+    /// The hosts of an XCP-ng pool listen only once it has a network. The wait for them begins then.
+    pub fn follow_first_networks(&mut self, before: &NetworkState, state: &NetworkState, now: Tick) {
+        let is_used = |state: &NetworkState, pool| state.networks_in(pool).next().is_some();
+        for pool in state.pools().values().filter(|it| it.xapi().is_some()).map(|it| it.id) {
+            for host in state.hosts_of(pool).take_while(|_| !is_used(before, pool) && is_used(state, pool)) {
+                self.all.get_mut(&host.id).into_iter().for_each(|lane| lane.await_from(now));
+            }
         }
     }
 

@@ -8,7 +8,7 @@ use asterism_api::{
 };
 use asterism_client::wait::Listings;
 use asterism_model::{Mode, PrivateNetwork, config::Resource};
-use asterism_planner::{HealthTimeouts, Tick, verify};
+use asterism_planner::{HealthTimeouts, Tick, harm, waits::Change};
 use asterism_raft::View;
 
 use super::touched::{Touched, records};
@@ -189,17 +189,10 @@ impl Moment<'_> {
         {
             return Some(why);
         }
-        let pending = verify::pending(state, view, &touched.networks, &touched.hosts);
-        let Some(problems) = pending.split_first() else {
-            return verify::unproven_mtu(
-                state,
-                view.evidence,
-                &touched.networks,
-                &touched.tunnels,
-                &touched.hosts,
-            );
-        };
-        Some(match problems {
+        let change = Change::new(state, view, &touched.networks, &touched.tunnels, &touched.hosts);
+        let scope = Some(change.scope()).filter(|scope| !scope.is_empty())?;
+        let found = self.reader.find_problems(state, self.leading, &scope);
+        Some(match change.obstacles(harm::assess(state, view, found.problems)).split_first()? {
             (only, []) => only.text.clone(),
             (first, more) => format!("{}, and {} more: see `asterctl verify`", first.text, more.len()),
         })

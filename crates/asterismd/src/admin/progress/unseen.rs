@@ -13,7 +13,7 @@ use asterism_model::{
 use asterism_planner::{
     LaneStatus,
     unseen::{StillOpen, has_never_answered, still_open, way_out},
-    vms::last_ports,
+    vms::known_vms,
 };
 
 use super::{
@@ -78,8 +78,7 @@ impl Moment<'_> {
         let new = network.firewall.as_ref().filter(|it| it.policy().mode == FirewallMode::Enforce)?;
         let lanes = state.participants_of(network).filter_map(|host| self.leading.lane(host.id));
         let has_vms = |lane: &&LaneStatus| {
-            let outage = state.history().outages.iter().find(|it| it.fault.host() == Some(lane.host));
-            last_ports(lane, outage.map(AsRef::as_ref)).any(|vm| vm.network == network.id && vm.has_device())
+            known_vms(state, lane).into_iter().flatten().any(|vm| vm.network == network.id)
         };
         let is_silent = |lane: &&LaneStatus| {
             let lack = self.leading.firewalls.lack(network.id, lane.host);

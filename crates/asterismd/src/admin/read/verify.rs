@@ -1,12 +1,15 @@
 //! Converts the result of the planner's verification for the API.
 
+use std::time::Duration;
+
 use asterism_api::{ApiError, convert, v1};
 use asterism_client::health::first_contact;
 use asterism_model::{NetworkId, NetworkState, problem::Harm};
 use asterism_planner::{
     harm::{self, Assessed},
+    scope::Scope,
     unseen::has_never_answered,
-    verify::{self, Kind, Severity},
+    verify::{self, Kind, Place, Severity},
     vms::{Directory, VmPort},
 };
 use asterism_raft::View;
@@ -19,6 +22,8 @@ use crate::{
 
 /// Hosts and pools supply names of any length.
 const MAX_NAME: usize = 64;
+/// A leader that lags for longer can't call anything well. A large change causes a shorter lag.
+const OLDEST_VIEW: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy)]
 enum Purpose {
@@ -68,7 +73,8 @@ impl Reader {
         only: Option<NetworkId>,
         purpose: Purpose,
     ) -> v1::Verification {
-        let (state, mut found) = (&view.state, self.find_problems(&view.state, leading, only));
+        let scope = only.map_or(Scope::All, Scope::of);
+        let (state, mut found) = (&view.state, self.find_problems(&view.state, leading, &scope));
         let is_answer = matches!(purpose, Purpose::Answer);
         floods::add(state, leading, only, is_answer, &mut found.problems);
         let problems =
@@ -100,15 +106,18 @@ impl Reader {
         }
     }
 
-    fn find_problems(
+    /// The one list of problems, before their harm is assessed.
+    pub(in crate::admin) fn find_problems(
         &self,
         state: &NetworkState,
         leading: &LeadingView,
-        only: Option<NetworkId>,
+        scope: &Scope,
     ) -> verify::Verification {
         let mut found =
-            verify::verify(state, leading.for_verification(&self.timeouts, self.clock.heard()), only);
-        for problem in found.problems.iter_mut().filter(|problem| problem.kind == Kind::Unreachable) {
+            verify::verify_within(state, leading.for_verification(&self.timeouts, self.clock.heard()), scope);
+        for problem in
+            found.problems.iter_mut().filter(|it| it.kind == Kind::Unreachable && it.harm != Harm::Pending)
+        {
             if let Some(remedy) =
                 problem.host.and_then(|host| leading.no_answers.get(&host)?.remedy(state, host))
             {
@@ -122,12 +131,22 @@ impl Reader {
                 (problem.remedy, problem.pools) = (first_contact(&label), Vec::new());
             }
         }
+        let lag = self.clock.tick().since(self.clock.heard());
+        if lag >= OLDEST_VIEW {
+            let text =
+                format!("the leader has yet to read what hosts have sent in the last {} s", lag.as_secs());
+            found.problems.push(Place::default().problem(
+                Severity::ComingUp,
+                Kind::ComingUp,
+                text,
+                String::new(),
+            ));
+        }
         let duplicates = leading.vms.duplicates.iter().filter(|duplicate| {
-            state.networks().contains_key(&duplicate.network)
-                && only.is_none_or(|only| only == duplicate.network)
+            state.networks().contains_key(&duplicate.network) && scope.contains(duplicate.network)
         });
         found.problems.extend(duplicates.flat_map(|duplicate| duplicate.problems(state)));
-        for network in state.networks().values().filter(|it| only.is_none_or(|only| only == it.id)) {
+        for network in state.networks().values().filter(|it| scope.contains(it.id)) {
             found.problems.extend(firewall::problems(state, leading, network, self.clock.heard()));
         }
         found
@@ -142,7 +161,7 @@ fn listed(
     mut room: Room,
 ) -> Vec<v1::Problem> {
     if all.len() > room.problems {
-        all.sort_by_key(|it| (it.problem.harm == Harm::None, it.cause.is_some(), it.problem.severity));
+        all.sort_by_key(|it| (it.problem.harm < Harm::Risk, it.cause.is_some(), it.problem.severity));
         all.truncate(room.problems);
     }
     let mut listed = Vec::from_iter(all.iter().map(|it| to_proto(state, names, it, &mut room)));

@@ -6,9 +6,7 @@ use std::{
 };
 
 use asterism_api::{ApiError, convert, v1};
-use asterism_model::{
-    Host, HostId, NetworkId, NetworkState, PrivateNetwork, history::Outage, observed::is_local_id,
-};
+use asterism_model::{Host, HostId, NetworkId, NetworkState, PrivateNetwork, observed::is_local_id};
 use asterism_planner::{
     LaneStatus, SessionEvidence,
     vms::{Directory, VmPort, last_ports, ports, stranded},
@@ -32,10 +30,8 @@ impl Reader {
         let inventory = Inventory::of(state, leading, request.host.is_some());
 
         let wanted: BTreeSet<NetworkId> = networks.iter().map(|network| network.id).collect();
-        let outages = state.history().outages.iter().filter_map(|it| Some((it.fault.host()?, &**it)));
-        let outages: BTreeMap<HostId, &Outage> = outages.collect();
         let lanes = || hosts.iter().filter_map(|host| leading.lane(host.id));
-        let all = lanes().flat_map(|lane| last_ports(lane, outages.get(&lane.host).copied()));
+        let all = lanes().flat_map(|lane| last_ports(lane, state.host_record(lane.host).outage));
         let is_ours = |port: &VmPort<'_>| request.network.is_none() && state.has_known(port.network);
         let mut found: Vec<VmPort<'_>> =
             all.filter(|port| wanted.contains(&port.network) || is_ours(port)).collect();
@@ -45,9 +41,13 @@ impl Reader {
         let last_seen = |lane: &LaneStatus| match lane.evidence.session {
             SessionEvidence::Up { .. } => None,
             SessionEvidence::Down { since, .. } => Some(self.clock.wall_at(since).0),
-            SessionEvidence::Awaited { since, .. } => {
-                Some(outages.get(&lane.host).map_or(self.clock.wall_at(since), |outage| outage.since).0)
-            }
+            SessionEvidence::Awaited { since, .. } => Some(
+                state
+                    .host_record(lane.host)
+                    .outage
+                    .map_or(self.clock.wall_at(since), |outage| outage.since)
+                    .0,
+            ),
         };
         let last_seen: BTreeMap<String, u64> =
             lanes().filter_map(|lane| last_seen(lane).map(|at| (state.host_label(lane.host), at))).collect();

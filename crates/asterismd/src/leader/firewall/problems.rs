@@ -210,7 +210,9 @@ impl Inspector<'_> {
             };
             let text = format!("port {port} sends {reason}; {effect}");
             let remedy = "look for a bridge or a scan in that VM; if it is intended, raise the limits or exempt the VM";
-            self.report(Severity::Degraded, Kind::FramesLost, Some(host), &text, remedy).ports.push(port);
+            let is_blocked = self.is_enforced() && reason != DropReason::TooManyBroadcasts;
+            let problem = self.report(Severity::Degraded, Kind::FramesLost, Some(host), &text, remedy);
+            (problem.ports, problem.harm) = (vec![port], if is_blocked { Harm::Loss } else { Harm::Risk });
         }
     }
 

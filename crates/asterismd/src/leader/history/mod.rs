@@ -12,7 +12,7 @@ use asterism_model::{
 use asterism_planner::{
     HealthTimeouts,
     outages::{OutageChange, OutageTracker},
-    vms::{VmPort, last_ports},
+    vms::known_vms,
 };
 use asterism_raft::Replica;
 use serde::Serialize;
@@ -140,9 +140,7 @@ impl Historian {
 fn vms(state: &NetworkState, view: &LeadingView, fault: Fault) -> Vec<LastVm> {
     let of_pool = state.hosts().values().filter(|host| fault == Fault::Unreachable(host.pool));
     let lanes = of_pool.map(|host| host.id).chain(fault.host()).filter_map(|host| view.lane(host));
-    let earlier = |host| state.history().outages.iter().find(|outage| outage.fault.host() == Some(host));
-    let ports = lanes.flat_map(|lane| last_ports(lane, earlier(lane.host).map(Arc::as_ref)));
-    let ports = ports.filter(VmPort::has_device);
+    let ports = lanes.filter_map(|lane| known_vms(state, lane)).flatten();
     let vms = ports.map(|it| LastVm { network: it.network, port: it.port.into(), guest: it.guest.clone() });
     vms.scan(0, |total, vm| {
         *total += bytes(&vm);

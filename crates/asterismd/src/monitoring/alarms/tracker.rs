@@ -12,7 +12,7 @@ use asterism_client::health::{Check, Kind};
 use asterism_model::alarms::Alarm;
 use asterism_planner::{
     FlapDamping, Tick,
-    timing::{ALARM_WINDOW, FLAP_MEMORY, FLAPPING_OVER, REMEASURING, XAPI_RESTART},
+    timing::{ALARM_WINDOW, FLAP_MEMORY, FLAPPING_OVER, XAPI_RESTART},
 };
 
 use super::present::{Present, kind_of};
@@ -81,7 +81,7 @@ impl Tracker {
             let same = earlier.get(id).filter(|it| it.recorded == recorded && it.is_worse == is_worse);
             let since = same.map_or(now, |it| it.since);
             self.pending.insert(id.clone(), Pending { recorded, is_worse, since });
-            let is_warm = first_look + if kind.is_measured() { REMEASURING } else { WARM_UP } <= now;
+            let is_warm = first_look + WARM_UP <= now;
             let is_sure = is_warm || self.confirmed.contains(id) || kind.check() == Check::QuorumCritical;
             let is_critical = seen.is_some_and(|seen| seen.is_critical());
             let wait = match is_worse {

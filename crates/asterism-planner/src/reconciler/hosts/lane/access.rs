@@ -3,7 +3,7 @@
 use asterism_model::{CertificateFingerprint, Host, NetworkState, OvsdbEndpoint, Pool, XapiTrust};
 
 use super::Lane;
-use crate::base::tick::Tick;
+use crate::{base::tick::Tick, evidence::SessionEvidence};
 
 /// The endpoint of a host's OVSDB, and what identifies the host. A change of these needs a new session.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,6 +33,13 @@ impl Lane {
         self.evidence.is_down_in_pool =
             host.xapi.as_ref().is_some_and(|xapi| xapi.is_listed && !xapi.is_live);
         std::mem::replace(&mut self.access, access) != self.access
+    }
+
+    /// Restarts the wait for a host that this leader has not reached yet.
+    pub fn await_from(&mut self, now: Tick) {
+        if let SessionEvidence::Awaited { since, .. } = &mut self.evidence.session {
+            *since = now;
+        }
     }
 
     /// Prepares a new session, and returns the endpoint for it.

@@ -9,6 +9,7 @@ mod accessors;
 mod agenda;
 mod postponed;
 mod status;
+mod switch_life;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,6 +35,7 @@ pub use self::access::HostAccess;
 pub use self::{
     postponed::Postponed,
     status::{LaneStatus, Waiting},
+    switch_life::SwitchLife,
 };
 
 /// All that the reconciler knows about one host, and its one transaction in progress.
@@ -46,8 +48,7 @@ pub struct Lane {
     given_up_alive: Option<Tick>,
     /// The latest picture. Kept when the session is lost, as the last known content of the host.
     picture: Option<Arc<Picture>>,
-    /// Since when the switch has not applied the rows.
-    lags_since: Option<Tick>,
+    pub switch: SwitchLife,
     /// Whether the log has confirmed our leadership since the host was first seen without a fence.
     is_confirmed: bool,
     /// Whether the lane was ready when it lost its session.
@@ -83,7 +84,7 @@ impl Lane {
             evidence: HostEvidence::new(session),
             given_up_alive: None,
             picture: None,
-            lags_since: None,
+            switch: SwitchLife::default(),
             is_confirmed: false,
             was_ready: false,
             sent_revision: 0,
@@ -139,12 +140,14 @@ impl Lane {
             is_queued: false,
             ..self.evidence.clone()
         };
-        self.lags_since = picture.lags.then(|| self.lags_since.unwrap_or(now));
+        self.switch.observe(picture.lags, now);
         if self.picture.as_ref().is_some_and(|before| rows::is_rebuilt(before, &picture)) {
             evidence.rebuilt_at = Some(now);
         }
         // A dead switch never gets its tunnels back. Without them, nothing would show that it is dead.
-        if let Some(since) = evidence.rebuilt_at.filter(|at| self.lags_since.is_some_and(|lag| lag <= *at)) {
+        if let Some(since) =
+            evidence.rebuilt_at.filter(|at| self.switch.lags_since().is_some_and(|lag| lag <= *at))
+        {
             for peer in self.evidence.paths.keys() {
                 evidence.paths.entry(*peer).or_insert(Path::Pending { since });
             }
@@ -195,7 +198,7 @@ impl Lane {
     pub fn block_duplicate(&mut self, why: String, now: Tick) -> bool {
         let is_new = self.picture.is_some() || !self.evidence.answers();
         self.evidence = HostEvidence::new(self.open_session(now));
-        (self.picture, self.lags_since) = (None, None);
+        (self.picture, self.switch) = (None, SwitchLife::default());
         self.held_ports.show(Layouts::new(), false);
         self.held_ports.mark_known();
         self.block(why);
@@ -416,6 +419,7 @@ impl Lane {
         match outcome {
             Outcome::Applied => {
                 self.refusals = 0;
+                self.switch.note_asked();
                 self.last_error = None;
                 self.look(answered, now + settings.look);
             }

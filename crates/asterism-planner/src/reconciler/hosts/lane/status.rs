@@ -7,7 +7,7 @@ use std::{
 
 use asterism_model::{HostId, NetworkId, ObservedHost};
 
-use super::{Lane, postponed::Postponed};
+use super::{Lane, SwitchLife, postponed::Postponed};
 use crate::{
     base::tick::Tick,
     evidence::{HostEvidence, PoolService, TunnelTable},
@@ -31,6 +31,8 @@ pub struct LaneStatus {
     pub tunnels: Arc<TunnelTable>,
     /// Since when the switch has not applied the rows, as far as this leader knows.
     pub lags_since: Option<Tick>,
+    /// Whether the switch shows that it runs.
+    pub switch: SwitchLife,
     /// The revision whose target the host has, except for ports to hosts that do not answer; `None` while
     /// there is something to do.
     pub settled_at: Option<u64>,
@@ -44,6 +46,9 @@ pub struct LaneStatus {
     /// Networks whose bridge the pool still has to create on this host, and since when.
     pub awaits_pool: BTreeMap<NetworkId, Tick>,
     pub pool_service: PoolService,
+    /// Whether the host's XCP-ng pool runs VMs on a network of ours, or does not answer. Set only for a host
+    /// without a picture.
+    pub pool_runs_vms: bool,
     pub last_error: Option<String>,
     /// The ports whose address is in use elsewhere. Empty until [`crate::vms::VmTracker::mark`].
     pub waiting_ports: BTreeMap<String, Waiting>,
@@ -88,7 +93,8 @@ impl Lane {
             picture: self.picture.as_ref().map(|picture| Arc::clone(picture.shown())),
             tunnels: self.picture.as_ref().map(|picture| Arc::clone(picture.tunnels())).unwrap_or_default(),
             is_exact: self.is_exact(),
-            lags_since: self.lags_since,
+            lags_since: self.switch.lags_since(),
+            switch: self.switch,
             settled_at: (self.is_settled() && waits.is_empty()).then_some(revision),
             waits_in: self.is_compared().then_some(waits),
             admitted_at: (!self.has_deferred()).then_some(self.admitted_at),
@@ -96,6 +102,7 @@ impl Lane {
             conflicts: self.conflicts.iter().map(ToString::to_string).collect(),
             awaits_pool: self.awaits_pool.clone(),
             pool_service: self.pool_service,
+            pool_runs_vms: false,
             last_error: self.last_error.clone(),
             waiting_ports: BTreeMap::new(),
         }

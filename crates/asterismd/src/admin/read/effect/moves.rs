@@ -9,7 +9,7 @@ use asterism_api::v1;
 use asterism_model::{
     HostId, Listing, Name, NetworkId, NetworkState, PrivateNetwork, Qinq, config::Resource,
 };
-use asterism_planner::vms::{VmPort, last_ports};
+use asterism_planner::vms::{VmPort, known_vms};
 
 use super::Index;
 
@@ -68,8 +68,8 @@ impl<'a> Moves<'a> {
 
 pub(super) fn known_ports<'a>(index: &Index<'a>) -> BTreeMap<NetworkId, Vec<VmPort<'a>>> {
     let mut ports = BTreeMap::<_, Vec<_>>::new();
-    let all = index.leading.lanes.iter().flat_map(|lane| last_ports(lane, None));
-    for port in all.filter(|port| port.has_device() && !port.is_waiting) {
+    let all = index.leading.lanes.iter().filter_map(|lane| known_vms(index.state, lane)).flatten();
+    for port in all.filter(|port| !port.is_waiting) {
         ports.entry(port.network).or_default().push(port);
     }
     ports

@@ -4,7 +4,7 @@
 #   sick-center.sh own|shared|root    prints rows: TCP through a sick center with such tunnels, or the root of two pools
 #   sick-center.sh                    prints their header
 #   sick-center.sh idle ROUNDS        compares the CPU time of idle switches with and without the tests
-#   sick-center.sh calm MINUTES       fails on a move or a critical alarm, while TCP saturates the center at times
+#   sick-center.sh calm MINUTES       fails on a move or a false critical alarm, while TCP saturates the center at times
 #   sick-center.sh flood MINUTES      the same with UDP that has no limit
 set -euo pipefail
 
@@ -74,8 +74,9 @@ stay_calm() {
     done
     asterctl events | tail -n +$((known + 1)) | tee "$work/events" >&2
     moves=$(grep -cE 'star-center|standby' "$work/events" || true)
-    alarms=$(grep -ci critical "$work/events" || true)
-    echo "$1 minutes without faults, a quarter saturated by $2: $moves events about roles, $alarms critical alarms"
+    # VMs do lose packets at a saturated host, so only that alarm is true.
+    alarms=$(grep -i critical "$work/events" | grep -vc saturated || true)
+    echo "$1 minutes without faults, a quarter saturated by $2: $moves events about roles, $alarms false critical alarms"
     ((moves + alarms == 0))
 }
 

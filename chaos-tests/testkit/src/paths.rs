@@ -28,10 +28,9 @@ impl Defect {
 /// What the receivers of a test count. `passes` decides about each frame, by its payload.
 pub fn count(test: &Test, mut passes: impl FnMut(&Direction, u16) -> bool) -> [Vec<u32>; 2] {
     test.directions.each_ref().map(|direction| {
-        let arrived = |volley: &Volley| {
-            (0..direction.sent(volley)).map(|_| u32::from(passes(direction, volley.size))).sum()
-        };
-        test.volleys.iter().map(arrived).collect()
+        let arrived =
+            |volley: &Volley| (0..volley.copies).map(|_| u32::from(passes(direction, volley.size))).sum();
+        test.counters(direction).iter().map(arrived).collect()
     })
 }
 

@@ -6,6 +6,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -20,7 +21,7 @@ use crate::{
     replica::Replica,
     rpc::{PendingReply, RpcSession},
     schema::{DATABASE, Table},
-    traffic_level::traffic_level,
+    traffic_level::{Levels, traffic_levels},
 };
 
 const MONITOR_ID: &str = "asterism-traffic";
@@ -61,7 +62,7 @@ struct State {
     wanted_until: Option<Instant>,
     /// The latest rates, and when the switch is overdue with the next ones.
     rates: Option<(Arc<Rates>, Instant)>,
-    level: Option<TrafficLevel>,
+    levels: Levels,
 }
 
 impl TrafficMeter {
@@ -77,10 +78,15 @@ impl TrafficMeter {
         self.state().rates.clone().filter(|(_, until)| Instant::now() < *until).map(|(rates, _)| rates)
     }
 
-    /// The summary of [`Self::read`].
-    pub fn level(&self) -> Option<TrafficLevel> {
+    /// The load of the busiest transport with one of these local addresses, or of all if none is given.
+    pub fn level(&self, addresses: &[IpAddr]) -> Option<TrafficLevel> {
         self.read()?;
-        self.state().level
+        let state = self.state();
+        let wanted = state
+            .levels
+            .iter()
+            .filter(|(address, _)| addresses.is_empty() || address.is_none_or(|it| addresses.contains(&it)));
+        Some(wanted.map(|(_, level)| *level).max().unwrap_or(TrafficLevel::Quiet))
     }
 
     fn is_wanted(&self) -> bool {
@@ -124,7 +130,8 @@ impl Measurement {
     /// If the request fails, there are no rates in this session.
     pub fn start(&mut self, session: &RpcSession) {
         let select = json!({ "initial": false, "insert": false, "delete": false, "modify": true });
-        let tables = json!({ "Interface": [{ "columns": ["statistics"], "select": select }] });
+        // Each update has all columns, and `status` names the device through which a tunnel leaves.
+        let tables = json!({ "Interface": [{ "columns": ["statistics", "status"], "select": select }] });
         self.request = session.send("monitor", json!([DATABASE, MONITOR_ID, tables])).ok();
         self.is_running = true;
     }
@@ -153,11 +160,14 @@ impl Measurement {
             }
             Some((name.to_owned(), traffic))
         };
-        let rates: Rates =
-            notification.params[1]["Interface"].as_object().into_iter().flatten().filter_map(rate).collect();
+        let rows = || notification.params[1]["Interface"].as_object().into_iter().flatten();
+        let rates: Rates = rows().filter_map(rate).collect();
         if !rates.is_empty() {
             self.updated_at = Some(now);
-            self.meter.state().level = Some(traffic_level(replica, &rates));
+            let egress = rows().filter_map(|(uuid, row)| {
+                Some((uuid.parse().ok()?, entry(&row["new"]["status"], "tunnel_egress_iface")?.as_str()?))
+            });
+            self.meter.state().levels = traffic_levels(replica, &rates, &BTreeMap::from_iter(egress));
             self.meter.state().rates = Some((Arc::new(rates), now + each * 3));
         }
         true
@@ -190,7 +200,11 @@ pub(crate) fn select_counters(interface: RowUuid) -> Value {
 }
 
 pub(crate) fn counter(interface: &Value, key: &str) -> Option<u64> {
-    interface["statistics"][1].as_array()?.iter().find(|pair| pair[0] == key)?[1].as_u64()
+    entry(&interface["statistics"], key)?.as_u64()
+}
+
+fn entry<'a>(map: &'a Value, key: &str) -> Option<&'a Value> {
+    map[1].as_array()?.iter().find(|pair| pair[0] == key).map(|pair| &pair[1])
 }
 
 #[cfg(test)]

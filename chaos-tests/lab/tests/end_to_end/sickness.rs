@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use asterism_lab::{Defect, HostName, Lab, Result, Underlay, probe::ProbePlan, wait};
+use asterism_lab::{Defect, HostName, Lab, Result, Tool, Underlay, probe::ProbePlan, wait};
 
 use super::stage::{self, PATIENCE, TICK, end_to_end, wait_for_output};
 
@@ -55,6 +55,29 @@ fn the_root_of_shared_tunnels_hands_over_when_it_loses_packets() {
         stage::add_vms(&mut lab, "blue", &[STANDBY, HostName::new(2, 1)])?;
         route_around(&mut lab, ["blue-p1h2", "blue-p2h1"], Defect::Loses { percent: 5 }, PATIENCE)?;
         wait_for_output(&lab, "verify", 9, "p1/h1: it loses").map(drop)
+    });
+}
+
+#[test]
+fn a_center_that_gets_duplicates_hands_over_when_it_damages_packets() {
+    end_to_end!(|| {
+        let mut lab = stage::cluster(1, 3)?;
+        stage::create_with_vms(&mut lab, "blue")?;
+        let fabric = lab.netns("fabric")?;
+        let nft =
+            |rules: &str| Tool::new("nft").args([rules]).inside(&fabric).run("adding a defect").map(drop);
+        for port in ["p1h2t", "p1h3t"] {
+            nft(&format!(
+                "add table netdev twice
+                 add chain netdev twice {port} {{ type filter hook ingress device {port} priority 0; }}
+                 add rule netdev twice {port} ip daddr 10.20.1.1 dup to p1h1t"
+            ))?;
+        }
+        wait_for_output(&lab, "doctor", 8, "packets between it and p1/h2, p1/h3 arrive more than once")?;
+        nft("add table bridge damage; add chain bridge damage out { type filter hook forward priority 0; }
+             add rule bridge damage out iifname p1h1t ip length > 600 numgen random mod 5 == 0 @th,4000,16 set 7")?;
+        wait_for_output(&lab, "verify", 9, "p1/h1: it loses")?;
+        wait_for_output(&lab, "topology blue", 0, "★ p1/h2").map(drop)
     });
 }
 

@@ -88,7 +88,9 @@ impl<'a> Path<'a> {
         if is_note && !(uses_tunnels && matches!(problem.kind(), Kind::Detour | Kind::SmallMtu)) {
             return false;
         }
-        if matches!(problem.kind(), Kind::SickHost | Kind::Saturated) && !uses_tunnels {
+        if matches!(problem.kind(), Kind::SickHost | Kind::Saturated | Kind::DuplicatePackets)
+            && !uses_tunnels
+        {
             return false;
         }
         let ends: Vec<&str> =
@@ -99,7 +101,9 @@ impl<'a> Path<'a> {
                 problem.pools.iter().all(|pool| hosts.iter().any(|host| is_in(host, pool)))
             }
             (Self::Broken(hosts), ends) => ends.iter().all(|end| hosts.contains(end)),
-            (Self::Whole(hosts), []) if matches!(problem.kind(), Kind::LossyLink | Kind::SickPath) => {
+            (Self::Whole(hosts), [])
+                if matches!(problem.kind(), Kind::LossyLink | Kind::SickPath | Kind::DuplicatePackets) =>
+            {
                 let pools = BTreeSet::from_iter(problem.pools.iter().map(String::as_str));
                 hosts
                     .windows(2)

@@ -71,9 +71,10 @@ impl View for VerificationView {
             .iter()
             .map(|problem| {
                 let ends = [&problem.host, &problem.peer].into_iter().flatten().cloned().collect::<Vec<_>>();
+                let mut networks = problem.network.iter().chain(&problem.shared_with);
                 vec![
                     problem.severity.replace('_', " "),
-                    and_others(problem.network.as_deref().unwrap_or_default(), problem.shared_with.len()),
+                    and_others(networks.next().map_or("", String::as_str), networks.count()),
                     ends.join(" - "),
                     problem.sentence() + &problem.victims(),
                 ]

@@ -40,6 +40,14 @@ impl Interruptions {
         self.networks.contains_key(&network)
     }
 
+    /// The ends of all tunnels with a recent outage.
+    pub fn hosts(&self, now: Tick) -> impl Iterator<Item = HostId> {
+        let tunnels = self.networks.values().flatten();
+        tunnels
+            .filter(move |(_, all)| all.last().is_some_and(|it| it.is_recent(now)))
+            .flat_map(|(ends, _)| *ends)
+    }
+
     /// The times in which the host's tunnels to all of these peers were down, oldest first.
     pub fn of_all(&self, network: NetworkId, host: HostId, peers: &[HostId], now: Tick) -> Vec<Interruption> {
         let of_tunnel = |peer: &HostId| {

@@ -17,6 +17,7 @@ use super::{
 use crate::{
     base::{tick::Tick, timing},
     evidence::{
+        Interruptions,
         paths::{PathNews, PathTable, Readiness, Round, is_slowed, pair_of},
         picture::{Picture, same_datapath},
     },
@@ -166,7 +167,13 @@ impl Measuring {
         (!is_shown).then_some(PathBridgeChange::Write(wanted))
     }
 
-    pub fn step(&mut self, context: &Context, outbox: &mut Outbox, now: Tick) -> MeasuringOutcome {
+    pub fn step(
+        &mut self,
+        context: &Context,
+        interruptions: &Interruptions,
+        outbox: &mut Outbox,
+        now: Tick,
+    ) -> MeasuringOutcome {
         if self.next_step.take_if(|at| *at <= now).is_none() {
             return MeasuringOutcome::Nothing;
         }
@@ -186,7 +193,9 @@ impl Measuring {
         self.running.take_if(|round| round.began + context.settings.answer <= context.caught_up_to(now));
         if self.running.is_none() {
             let is_regular = self.next_regular <= now;
-            let round = table.plan_round(state, is_regular, now);
+            let mut round = table.plan_round(state, is_regular, now);
+            // Load may explain why tunnels fail for moments.
+            round.traffic_of.extend(interruptions.hosts(now));
             if is_regular {
                 self.next_regular = now + timing::ROUND;
             }

@@ -165,7 +165,7 @@ impl Reconciler {
         self.next_recheck = self.context.next_recheck(now);
         self.expire(now);
         self.rollout.step(&self.context, &mut self.lanes, now);
-        let learned = self.measuring.step(&self.context, &mut self.outbox, now);
+        let learned = self.measuring.step(&self.context, &self.overload.interruptions, &mut self.outbox, now);
         if learned == MeasuringOutcome::Health
             || learned == MeasuringOutcome::Results && self.planning.waits_for_links()
         {

@@ -410,6 +410,7 @@ mod harm;
 mod members;
 mod mesh;
 mod outages;
+mod packets;
 mod removals;
 mod revalidator;
 mod shared;

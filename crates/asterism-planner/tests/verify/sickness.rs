@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 use asterism_model::{Operation, path_bridge::TrafficLevel};
 use asterism_planner::{
     harm::assess,
-    paths::{Counted, PathNews, Round, pair_of},
+    paths::{Counted, Direction, PathNews, Round, Volley, pair_of},
     timing,
 };
 use asterism_testkit::paths::{
@@ -15,18 +15,23 @@ use asterism_testkit::paths::{
 
 use super::*;
 
+/// Takes the direction, its counter with the number of that, and the frames that have passed the defects.
+type Distortion = Box<dyn FnMut(&Direction, (usize, Volley), u32) -> u32>;
+
 const STEP: Duration = Duration::from_millis(500);
 const NETWORK: NetworkId = NetworkId(1);
 
-pub struct Trial {
+pub(super) struct Trial {
     pub world: World,
     /// From one host's number to another's.
     pub defect: Box<dyn Fn(u32, u32) -> Option<Defect>>,
-    traffic: TrafficLevel,
+    pub traffic: TrafficLevel,
     /// Changes each result before the leader gets it.
     tamper: Box<dyn FnMut(&mut Counted)>,
+    /// Changes the count of each direction of each test.
+    pub distort: Distortion,
     random: u64,
-    rounds: Vec<Arc<Round>>,
+    pub rounds: Vec<Arc<Round>>,
 }
 
 impl Trial {
@@ -49,8 +54,8 @@ impl Trial {
         }
         world.operate(&format!("network n{names} {options}"));
         let (defect, tamper) = (Box::new(|_, _| None), Box::new(|_: &mut Counted| {}));
-        let mut trial =
-            Self { world, defect, traffic: TrafficLevel::Quiet, tamper, random: 1, rounds: Vec::new() };
+        let (traffic, distort) = (TrafficLevel::Quiet, Box::new(|_: &Direction, _, frames| frames));
+        let mut trial = Self { world, defect, traffic, tamper, distort, random: 1, rounds: Vec::new() };
         trial.run(12);
         trial
     }
@@ -88,9 +93,15 @@ impl Trial {
             (self.random >> 33) % 1000
         };
         let arrived = round.tests.iter().map(|test| {
-            Some(count(test, |it, size| {
+            let mut counts = count(test, |it, size| {
                 !(self.defect)(it.from.host.0, it.to.host.0).is_some_and(|it| it.drops(size, &mut draw))
-            }))
+            });
+            for (direction, counts) in test.directions.iter().zip(&mut counts) {
+                for (counter, frames) in test.counters(direction).into_iter().enumerate().zip(counts) {
+                    *frames = (self.distort)(direction, counter, *frames);
+                }
+            }
+            Some(counts)
         });
         let traffic = round.traffic_of.iter().map(|host| (*host, self.traffic)).collect();
         let mut counted = Counted { began: round.began, arrived: arrived.collect(), traffic };
@@ -122,7 +133,7 @@ impl Trial {
         })
     }
 
-    fn assert_says(&self, expected: &str) {
+    pub fn assert_says(&self, expected: &str) {
         let text = show(&found(&self.world, None));
         assert!(text.contains(expected), "{text}");
     }

@@ -110,9 +110,11 @@ kinds! {
     SickHost: Hosts;
     /// The same for one path or for a whole pool, if no host is to blame.
     SickPath: Hosts;
-    /// The host loses test packets while its traffic is near its limit.
+    /// The host loses test packets, or tunnels for moments, while its transport is near its limit.
     Saturated: Hosts, "move busy VMs onto one host, give {host} a faster link, or use a mesh; \
         PATHS: Loss from load";
+    /// Test packets arrive several times.
+    DuplicatePackets: Hosts;
     /// Hosts send or count no test packets.
     NotMeasured: Hosts;
     /// Switches may learn addresses from a dead tunnel after a failover, which only a leader corrects.
@@ -180,7 +182,10 @@ impl Kind {
 
     /// Whether test packets detect this kind.
     pub fn is_measured(self) -> bool {
-        matches!(self, Self::SickHost | Self::SickPath | Self::Saturated | Self::LossyLink)
+        matches!(
+            self,
+            Self::SickHost | Self::SickPath | Self::Saturated | Self::LossyLink | Self::DuplicatePackets
+        )
     }
 
     /// Whether the problem's object does not answer, so that the object's other problems can't be seen.

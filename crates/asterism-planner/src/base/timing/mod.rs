@@ -120,6 +120,8 @@ pub const COUNTING: Duration = ms(600);
 /// How long most switches take to show received packets in their counters. A round that a change waits for
 /// reads the counters after this time too.
 pub const EARLY_COUNTING: Duration = ms(150);
+/// How long a switch with hardware offload may take to count: `offloaded-stats-delay`, and [`COUNTING`].
+pub const LATE_COUNTING: Duration = ms(2600);
 /// How long changes are collected before the paths are listed again. The writes of a failover come first.
 pub const SURVEY_DELAY: Duration = ms(50);
 /// How long changes and moves wait for a new bridge to call the leader.

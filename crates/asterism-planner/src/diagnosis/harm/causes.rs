@@ -23,11 +23,12 @@ use crate::{
 };
 
 /// The failures of a whole host. Each explains the later ones in this list.
-const HOST_FAILURES: [Kind; 5] =
-    [Kind::Unreachable, Kind::InterfaceError, Kind::SickHost, Kind::Flapping, Kind::Dead];
+const HOST_FAILURES: [Kind; 6] =
+    [Kind::Unreachable, Kind::InterfaceError, Kind::SickHost, Kind::Saturated, Kind::Flapping, Kind::Dead];
 /// The problems that a failure explains on a host that still answers.
-const PATH_PROBLEMS: [Kind; 9] = [
+const PATH_PROBLEMS: [Kind; 10] = [
     Kind::SickHost,
+    Kind::Saturated,
     Kind::SickPath,
     Kind::Flapping,
     Kind::Dead,

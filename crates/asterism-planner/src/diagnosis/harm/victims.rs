@@ -119,7 +119,7 @@ impl<'a, 'b> VictimFinder<'a, 'b> {
         let pools = Vec::from_iter(problem.pool.into_iter().chain(problem.pools.iter().copied()));
         let spanning =
             state.networks().values().filter(|it| pools.iter().all(|pool| it.pools.contains_key(pool)));
-        let networks: BTreeSet<NetworkId> = match problem.network {
+        let networks: BTreeSet<NetworkId> = match problem.networks().next() {
             Some(_) => problem.networks().collect(),
             None => spanning.map(|network| network.id).collect(),
         };

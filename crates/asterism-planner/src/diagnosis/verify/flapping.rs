@@ -1,4 +1,7 @@
 //! Adds up the brief outages of a host's tunnels. Each alone is too short for an alarm.
+//!
+//! A flood delays BFD until it fails. Outages at a saturated host are therefore reported as its saturation,
+//! and not as flapping, whose remedy is another one.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -27,7 +30,7 @@ impl Inspector<'_> {
         }
         for (host, uplinks) in fabric.links() {
             if let Some(outages) = self.describe_outages(network, host, &uplinks) {
-                self.report_flapping(network, [host, uplinks[0]], &format!("its path to the root {outages}"));
+                self.report_outages(network, host, &uplinks, &format!("its path to the root {outages}"));
             }
         }
         // Both ends see a direct tunnel fail. The one with more such tunnels is to blame.
@@ -38,9 +41,10 @@ impl Inspector<'_> {
         pairs.iter().flat_map(|(pair, _)| pair).for_each(|end| *counts.entry(*end).or_default() += 1);
         for ([one, other], outages) in pairs {
             let [host, peer] = if counts[&other] > counts[&one] { [other, one] } else { [one, other] };
-            self.report_flapping(
+            self.report_outages(
                 network,
-                [host, peer],
+                host,
+                &[peer],
                 &format!("its tunnel to {} {outages}", self.label(peer)),
             );
         }
@@ -56,17 +60,30 @@ impl Inspector<'_> {
         let is_flapping = outages.len() >= MIN_FLAPPING_OUTAGES
             && total >= timing::FLAPPING_TOTAL
             && now < outages.last()?.ended + timing::FLAPPING_OVER;
-        is_flapping.then(|| {
+        let measured = &self.view.evidence.measured;
+        let awaits_traffic = now < outages.first()?.ended + timing::TRAFFIC_KNOWN
+            && peers.iter().chain([&host]).any(|it| measured.expects(*it) && !measured.knows_traffic_of(*it));
+        (is_flapping && !awaits_traffic).then(|| {
             format!("failed {} times within a minute, for up to {} s in all", outages.len(), total.as_secs())
         })
     }
 
-    fn report_flapping(&mut self, network: NetworkId, [host, peer]: [HostId; 2], what: &str) {
-        let place = Place { peer: Some(peer), ..Place::network(network).at(host) };
-        let text = format!("{}: {what}", self.label(host));
-        self.report_harmful(
-            Harm::Loss,
-            place.problem(Severity::Degraded, Kind::Flapping, text, String::new()),
-        );
+    fn report_outages(&mut self, network: NetworkId, host: HostId, peers: &[HostId], what: &str) {
+        let (place, text) = (Place::network(network), format!("{}: {what}", self.label(host)));
+        // Of two saturated hosts, the center carries more.
+        let busy =
+            peers.iter().chain([&host]).find(|it| self.view.evidence.measured.saturated_at(**it).is_some());
+        let (place, kind, text) = match busy.copied() {
+            Some(busy) if busy == host => (
+                place.at(host),
+                Kind::Saturated,
+                format!("{}: it is saturated, and {what}", self.label(host)),
+            ),
+            Some(busy) => {
+                (place.at(busy), Kind::Saturated, format!("{}: it is saturated; {text}", self.label(busy)))
+            }
+            None => (Place { peer: Some(peers[0]), ..place.at(host) }, Kind::Flapping, text),
+        };
+        self.report_harmful(Harm::Loss, place.problem(Severity::Degraded, kind, text, String::new()));
     }
 }

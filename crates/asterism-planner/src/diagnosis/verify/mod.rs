@@ -365,6 +365,7 @@ impl Inspector<'_> {
 
 mod binding;
 mod checked;
+mod duplicates;
 mod flapping;
 mod gateway;
 mod late_learning;

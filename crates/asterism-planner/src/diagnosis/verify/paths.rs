@@ -1,6 +1,6 @@
 //! Reports what test packets show: one problem for each host, link or pool that is to blame.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use asterism_model::{HostId, Listing, PoolId, PrivateNetwork, problem::Harm};
 
@@ -21,8 +21,26 @@ enum FaultLocation {
     Path { hosts: [HostId; 2], has_witnesses: bool },
 }
 
-/// A fault, with its directions as seen from its location, and when it was last measured.
-type LocatedFault = (FaultLocation, Fault, Tick);
+/// The fault of one or more paths at one location.
+#[derive(Clone, Copy)]
+struct Finding {
+    /// Its directions are as seen from the location.
+    fault: Fault,
+    measured_at: Tick,
+    /// Whether only large packets are lost.
+    is_of_large: bool,
+}
+
+impl Finding {
+    fn add_to(self, findings: &mut BTreeMap<FaultLocation, Self>, location: FaultLocation) {
+        let merge = |known: &mut Self| {
+            known.fault = known.fault.merge(self.fault);
+            known.measured_at = known.measured_at.max(self.measured_at);
+            known.is_of_large &= self.is_of_large;
+        };
+        findings.entry(location).and_modify(merge).or_insert(self);
+    }
+}
 
 impl Inspector<'_> {
     /// Reports the faults on the paths that the checked networks use. These problems name networks, never
@@ -32,9 +50,9 @@ impl Inspector<'_> {
         if evidence.measured.hosts.is_empty() {
             return;
         }
-        let (mut used, mut areas) = (BTreeMap::new(), BTreeSet::new());
+        let (mut used, mut areas) = (BTreeMap::new(), BTreeMap::new());
         for fabric in self.checked.owners.iter().filter_map(|owner| Fabric::of(targets.members(), owner)) {
-            let mut findings: BTreeMap<FaultLocation, (Fault, Tick)> = BTreeMap::new();
+            let mut findings = BTreeMap::new();
             for hosts in tunnel_pairs(&fabric).filter(|hosts| hosts.iter().all(|it| evidence.answers(*it))) {
                 let pair = pair_of(self.state, fabric.network(), hosts);
                 let Some((pair, path)) = pair.and_then(|it| evidence.measured.paths.get_key_value(&it))
@@ -42,46 +60,70 @@ impl Inspector<'_> {
                     continue;
                 };
                 used.insert(*pair, path);
-                for end in pair {
-                    let sickness = evidence.measured.sick.get(end);
-                    findings.extend(
-                        sickness.map(|it| (FaultLocation::SickHost(*end), (it.fault, it.measured_at))),
-                    );
+                for (end, sickness) in pair.iter().filter_map(|it| evidence.measured.sick.get_key_value(it)) {
+                    let (fault, measured_at) = (sickness.fault, sickness.measured_at);
+                    let finding = Finding { fault, measured_at, is_of_large: false };
+                    findings.insert(FaultLocation::SickHost(*end), finding);
                 }
-                if let Some((location, fault, at)) = self.examine_path(hosts, path) {
-                    findings
-                        .entry(location)
-                        .and_modify(|it| *it = (it.0.merge(fault), it.1.max(at)))
-                        .or_insert((fault, at));
+                if let Some((location, finding)) = self.examine_path(hosts, path) {
+                    finding.add_to(&mut findings, location);
                 }
             }
-            for (location, (fault, at)) in findings {
-                let problem = self.path_problem(fabric.network(), (location, fault, at));
-                self.verification
-                    .problems
-                    .extend(problem.filter(|it| it.host.is_some() || areas.insert(location)));
+            for (location, finding) in findings {
+                let Some(problem) = self.path_problem(fabric.network(), location, finding) else { continue };
+                match problem.host {
+                    Some(_) => self.verification.problems.push(problem),
+                    None => add_to_area(&mut areas, location, problem),
+                }
             }
         }
+        for (location, problem) in self.losses_of_other_paths(&used) {
+            add_to_area(&mut areas, location, problem);
+        }
+        self.verification.problems.extend(areas.into_values());
+        self.inspect_duplicates(&used);
         let times = used.values().filter_map(|path| path.history.measured_at());
         self.verification.measured_paths = times.clone().count();
         self.verification.oldest_measurement = times.min().map(|at| self.view.now.since(at));
         self.inspect_unmeasured(&used);
     }
 
+    /// The losses of the links that the checked networks cross, as far as only other paths have proven them.
+    /// One path of a link gets most of its large test packets.
+    fn losses_of_other_paths(&self, used: &BTreeMap<Pair, &MeasuredPath>) -> Vec<(FaultLocation, Problem)> {
+        let others = self.view.evidence.measured.paths.iter().filter(|(pair, path)| {
+            path.has_tunnel && path.history.loses_large_packets() && !used.contains_key(*pair)
+        });
+        let problems = others.filter_map(|(pair, path)| {
+            let (location, finding) = self.examine_path(pair.map(|end| end.host), path)?;
+            let FaultLocation::Link(pools) = location else { return None };
+            let mut owners = self.checked.owners.iter();
+            let owner = owners.find(|it| pools.iter().all(|pool| it.pools.contains_key(pool)))?;
+            Some((location, self.path_problem(owner, location, finding)?))
+        });
+        problems.collect()
+    }
+
     /// The fault of a path that no sick host explains. `None` also while a comparison with other paths may
     /// still find such a host.
-    fn examine_path(&self, hosts: [HostId; 2], path: &MeasuredPath) -> Option<LocatedFault> {
+    fn examine_path(&self, hosts: [HostId; 2], path: &MeasuredPath) -> Option<(FaultLocation, Finding)> {
         let (history, [first, second]) = (&path.history, [hosts[0].min(hosts[1]), hosts[0].max(hosts[1])]);
-        let (has_lasted, at) =
+        let (has_lasted, measured_at) =
             (history.troubled_since()? + timing::BLAME <= self.view.now, history.measured_at()?);
-        let Some(fault) = history.fault() else {
+        let finding = |fault| Finding { fault, measured_at, is_of_large: history.loses_large_packets() };
+        // A limit may affect no network, so it must not hide loss from load.
+        let is_lossy = matches!(history.fault(), Some(Fault::Loss(_)));
+        if let Some(counts) = history.congestion().filter(|_| has_lasted && !is_lossy) {
             // Of two saturated hosts, the center carries more.
             let busy = hosts
                 .into_iter()
                 .max_by_key(|host| self.view.evidence.measured.saturated_at(*host).is_some())?;
-            let fault = Fault::Loss(history.congestion().filter(|_| has_lasted)?);
-            return Some((FaultLocation::Saturated(busy), fault.seen_from(busy == first), at));
-        };
+            return Some((
+                FaultLocation::Saturated(busy),
+                finding(Fault::Loss(counts).seen_from(busy == first)),
+            ));
+        }
+        let fault = history.fault()?;
         let (location, viewer) = match path.culprit? {
             Culprit::Link(link) if self.state.pool_of(first) == Some(link.pools()[0]) => {
                 (FaultLocation::Link(link.pools()), first)
@@ -93,17 +135,29 @@ impl Inspector<'_> {
             }
         };
         let is_settled = has_lasted || matches!(fault, Fault::Limit { .. }) && !history.has_new_limit();
-        is_settled.then(|| (location, fault.seen_from(viewer == first), at))
+        is_settled.then(|| (location, finding(fault.seen_from(viewer == first))))
     }
 
     /// The problem for a fault. `None` if the checked networks don't suffer from it, or a size limit is not
     /// exact yet.
-    fn path_problem(&self, owner: &PrivateNetwork, (location, fault, at): LocatedFault) -> Option<Problem> {
+    fn path_problem(
+        &self,
+        owner: &PrivateNetwork,
+        location: FaultLocation,
+        finding: Finding,
+    ) -> Option<Problem> {
+        let Finding { fault, measured_at: at, is_of_large } = finding;
         let members = self.checked.networks.iter().filter(|it| it.trunk.unwrap_or(it.id) == owner.id);
         let mut affected = members.filter(|it| fault.affects(it.mtu + tag_size(it)));
         let network = affected.next()?;
         let FaultWording { name, directions: [there, back], parts } = self.wording(location);
         let (what, remedy) = match fault {
+            Fault::Loss([sent, received]) if is_of_large => (
+                format!("loses {sent} of the large packets {there}, and {received} {back}"),
+                format!(
+                    "look for errors on {parts}, and for a route or a member of a bond with a smaller MTU"
+                ),
+            ),
             Fault::Loss([sent, received]) => (
                 format!("loses {sent} of the packets {there}, and {received} {back}"),
                 format!("look for errors and overload on {parts}"),
@@ -126,6 +180,14 @@ impl Inspector<'_> {
         let text = format!("{name} {what} (measured {} s ago)", self.view.now.since(at).as_secs());
         let of_area = Problem {
             harm: Harm::Loss,
+            // Loss in a pool or on a link harms all its networks, also those whose own paths don't show it
+            // yet.
+            shared_with: match fault {
+                Fault::Limit { .. } => {
+                    [network].into_iter().chain(affected.clone()).map(|it| it.id).collect()
+                }
+                Fault::Loss(_) => [].into(),
+            },
             ..Place::default().problem(Severity::Degraded, Kind::SickPath, text, remedy)
         };
         let at_host = |host| Problem {
@@ -137,7 +199,7 @@ impl Inspector<'_> {
         Some(match location {
             FaultLocation::SickHost(end) => Problem { kind: Kind::SickHost, ..at_host(end.host) },
             FaultLocation::Saturated(host) => {
-                Problem { kind: Kind::Saturated, harm: Harm::Risk, remedy: String::new(), ..at_host(host) }
+                Problem { kind: Kind::Saturated, remedy: String::new(), ..at_host(host) }
             }
             FaultLocation::Link(pools) => Problem { kind: Kind::LossyLink, pools: pools.into(), ..of_area },
             FaultLocation::Pool(pool) => Problem { pools: vec![pool], ..of_area },
@@ -212,7 +274,8 @@ impl Inspector<'_> {
                         )
                     }
                     Some(Readiness::Ready) if path.is_silent() => {
-                        "no test packet passes one of its paths".into()
+                        "no test packet passes one of its paths, or its switch counts them seconds late, as with \
+                         hardware offload".into()
                     }
                     _ => continue,
                 };
@@ -224,6 +287,18 @@ impl Inspector<'_> {
         let text = format!("the paths of {hosts} are not measured; {}: {why}", self.label(*first));
         let remedy = "PATHS: Paths are not measured; or run `asterctl settings --measure-paths off`".into();
         self.report_with(Severity::Note, Kind::NotMeasured, Place::default(), text, remedy);
+    }
+}
+
+/// Keeps one problem for a pool or a link, with the networks of all. A loss has no list, and replaces a
+/// limit.
+fn add_to_area(areas: &mut BTreeMap<FaultLocation, Problem>, location: FaultLocation, new: Problem) {
+    match areas.get_mut(&location) {
+        Some(known) if known.shared_with.is_empty() => {}
+        Some(known) if !new.shared_with.is_empty() => {
+            known.shared_with = known.networks().chain(new.networks()).collect();
+        }
+        Some(_) | None => _ = areas.insert(location, new),
     }
 }
 

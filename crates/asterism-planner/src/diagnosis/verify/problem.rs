@@ -42,6 +42,7 @@ pub struct Problem {
     /// `None` if the problem concerns the whole host.
     pub network: Option<NetworkId>,
     /// The other checked networks that have this problem, since they share tunnels with `network`.
+    /// Without `network`: the only networks that a problem of `pools` affects.
     pub shared_with: Arc<[NetworkId]>,
     /// `None` if the problem concerns a whole pool or network.
     pub host: Option<HostId>,

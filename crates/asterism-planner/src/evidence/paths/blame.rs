@@ -23,7 +23,8 @@
 //! # Rules
 //!
 //! A peer *accuses* a host if its path to that host has a fault, while its path to a comparable host is
-//! clearly better.
+//! clearly better. A higher MTU limit is better than a lower one, so a limit that all paths have hides no
+//! host with a lower one.
 //!
 //! | evidence | blame |
 //! |---|---|
@@ -156,7 +157,15 @@ impl<'a> PathComparison<'a> {
         let is_alone_in_pool = self.is_alone_in_pool(end);
         let paths =
             self.by_end[&end].iter().filter(|(peer, _)| is_alone_in_pool || self.share_pool(end, *peer));
-        let all = paths.filter_map(|(peer, path)| {
+        let mut paths = Vec::from_iter(paths.filter(|(_, path)| path.fault().is_some()));
+        // A limit is the host's own if the peer passes more to others. The rest may be those of its peers.
+        let is_own = |(peer, path): &&(End, &PathHistory)| {
+            limit_of(path).is_none() || self.better_peers(*peer, path).next().is_some()
+        };
+        if paths.iter().any(is_own) {
+            paths.retain(is_own);
+        }
+        let all = paths.into_iter().filter_map(|(peer, path)| {
             let fault = path.fault()?.seen_from(end < *peer);
             Some(Sickness { fault, since: path.troubled_since()?, measured_at: path.measured_at()? })
         });
@@ -190,24 +199,34 @@ impl<'a> PathComparison<'a> {
         votes_against > self.better_peers(end, bad).filter(has_vote).count() && !is_one_link
     }
 
-    /// Whether an end has several troubled paths inside its pool that no sick host explains.
+    /// Whether an end has several troubled paths inside its pool that no sick host explains. The
+    /// examination of a limit ends with its search.
     fn is_suspect(&self, end: End, is_unexplained: impl Fn(&Pair) -> bool) -> bool {
-        let troubled = self.by_end[&end].iter().filter(|(_, path)| path.troubled_since().is_some());
+        let troubled = self.by_end[&end]
+            .iter()
+            .filter(|(_, path)| path.troubled_since().is_some() && !path.has_only_known_limit());
         troubled.filter(|(peer, _)| self.share_pool(end, *peer) && is_unexplained(&[end, *peer])).count() > 1
     }
 
     /// What is to blame for each fault that no sick host explains: the last four rows of the module's table.
     fn culprits(&self, is_unexplained: impl Fn(&Pair) -> bool) -> BTreeMap<Pair, Culprit> {
         let mut culprits = BTreeMap::new();
+        let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (area, paths) in &self.by_area {
-            let bad = Vec::from_iter(
-                paths.iter().filter(|(pair, path)| path.fault().is_some() && is_unexplained(pair)),
-            );
-            let Some((_, example)) = bad.first() else { continue };
+            // Loss and each limit have their own cause.
+            for bad in paths.iter().filter(|(pair, path)| path.fault().is_some() && is_unexplained(pair)) {
+                groups.entry((area, limit_of(bad.1))).or_default().push(bad);
+            }
+        }
+        for ((area, limit), bad) in groups {
+            let (paths, (_, example)) = (&self.by_area[area], bad[0]);
+            // A path with a further fault still has the limit.
+            let alike =
+                limit.map_or(bad.len(), |it| paths.iter().filter(|(_, path)| path.drops(it + 1)).count());
             // An end is a host with one transport and encapsulation. Only paths of the same ends compare.
             let ends = BTreeSet::from_iter(bad.iter().flat_map(|(pair, _)| pair));
             let mut near = paths.iter().filter(|(pair, _)| pair.iter().any(|end| ends.contains(end)));
-            let is_everywhere = (matches!(area, Culprit::Link(_)) || bad.len() >= MIN_PATHS_TO_BLAME_POOL)
+            let is_everywhere = (matches!(area, Culprit::Link(_)) || alike >= MIN_PATHS_TO_BLAME_POOL)
                 && !near.any(|(_, path)| path.is_better_than(example));
             for (pair, path) in bad {
                 let culprit = if is_everywhere {
@@ -221,5 +240,13 @@ impl<'a> PathComparison<'a> {
             }
         }
         culprits
+    }
+}
+
+/// The largest payload that passes, if the path's fault is a limit.
+fn limit_of(path: &PathHistory) -> Option<u16> {
+    match path.fault()? {
+        Fault::Limit { largest, .. } => Some(largest),
+        Fault::Loss(_) => None,
     }
 }

@@ -10,10 +10,25 @@
 //!
 //! A troubled path gets more test packets. A fault raises an alarm and may move a center, so it needs
 //! several tests: a failover or a short stall of a switch spoils a single one.
+//!
+//! Large packets are also judged by their own share. If one of 16 routes drops them, it stops a sixteenth of
+//! all TCP connections, however many small packets pass.
+//!
+//! Duplicates are neither trouble nor a fault: nothing is lost, so no role needs to move.
 
-use std::{collections::VecDeque, fmt, iter::Sum, ops::Add};
+use std::{
+    collections::VecDeque,
+    fmt,
+    iter::Sum,
+    ops::{Add, RangeInclusive},
+};
 
-use super::Volley;
+use super::{
+    Volley,
+    arrivals::Arrivals,
+    limit::MtuSearch,
+    round::{FRAMES_PER_BURST, MIN_PAYLOAD},
+};
 use crate::base::{tick::Tick, timing};
 
 /// The number of tests that a path remembers. For a watched path, that is 1,024 packets in each direction.
@@ -22,7 +37,7 @@ use crate::base::{tick::Tick, timing};
 const REMEMBERED_TESTS: usize = 16;
 /// The number of tests that must show a loss or an MTU limit before it is a fault. A failover or a stall of a
 /// switch spoils one test. Each further test delays the replacement of a sick center by a round.
-const MIN_TESTS_FOR_FAULT: usize = 3;
+pub(super) const MIN_TESTS_FOR_FAULT: usize = 3;
 /// The number of tests after which a path without a fault is known to work. They have at least
 /// [`CLEAN_AFTER_TROUBLE`] packets.
 const CONCLUSIVE_TESTS: usize = 12;
@@ -41,6 +56,9 @@ const CONGESTED_PER_MILLE: u32 = 20;
 /// The packets in a row, of both directions together, that must arrive before a path is no longer troubled. A
 /// path that loses 2 % would have lost 8 of them. A higher value would prolong the extra tests.
 const CLEAN_AFTER_TROUBLE: u32 = 384;
+/// The large packets that must be among those, if only large ones were lost. A path that drops one of 16 in
+/// one direction would have lost 6 of them. Only paths between pools send so few that this takes longer.
+const LARGE_AFTER_TROUBLE: u32 = 192;
 /// The packets in a row, of both directions together, that must arrive before a fault ends. A path that loses
 /// 2 % would have lost 20 of them. A higher value would prolong the alarm after a repair.
 const CLEAN_AFTER_FAULT: u32 = 1024;
@@ -51,18 +69,8 @@ const MIN_EXPECTED_LOSSES: u32 = 10;
 /// A clearly better path has lost at most the expected number of packets divided by this. A lower value would
 /// blame a host where all paths lose some. A higher one would reject a witness for a stray loss.
 const BETTER_FACTOR: u32 = 6;
-/// The frames that a host sends at once. More would find loss sooner, and cost more bandwidth.
-const FRAMES_PER_BURST: u32 = 16;
-/// The payload of the shortest Ethernet frame.
-const MIN_PAYLOAD: u16 = 46;
 /// The largest payload that fits into an OpenFlow message beside its actions.
 const MAX_PAYLOAD: u16 = 64_000;
-/// The number of parts into which one test divides the range that contains an MTU limit. Their 13 bounds, two
-/// frames of full size and a small one fill a burst.
-const SEARCH_STEPS: u32 = 12;
-/// The number of tests after which an MTU limit counts as exact, since loss may keep the search from ending.
-/// Without loss, the first test and five searches narrow any range down to one byte.
-const MAX_SEARCH_TESTS: usize = 6;
 
 /// The test packets of one direction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -74,7 +82,8 @@ pub struct PacketCount {
 /// A lasting defect of a path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
-    /// The path loses packets of any size. The counts are those from its first end, and towards it.
+    /// The path loses a share of its packets. The counts are those from its first end, and towards it. They
+    /// cover only large packets if small ones fare much better.
     Loss([PacketCount; 2]),
     /// An MTU limit: no frame with a payload above `largest` passes. Until the search has ended (`is_exact`),
     /// the real limit may be lower.
@@ -90,8 +99,8 @@ pub struct PathHistory {
     troubled_since: Option<Tick>,
     /// The packets of both directions since the last test with a loss.
     clean_packets: u32,
-    /// The counts that proved [`Fault::Loss`], while that fault lasts.
-    lossy: Option<[PacketCount; 2]>,
+    /// The proof of [`Fault::Loss`], while that fault lasts.
+    lossy: Option<LastingLoss>,
     /// Set while small frames pass and large ones do not.
     limit: Option<MtuSearch>,
 }
@@ -102,21 +111,28 @@ struct TestResult {
     at: Tick,
     /// The packets of each direction, without those above an MTU limit.
     counts: [PacketCount; 2],
+    /// The part of `counts` that is larger than the shortest frame.
+    large: [PacketCount; 2],
+    /// Whether more packets have arrived than were ever sent.
+    has_duplicates: bool,
     /// The largest payload that has arrived in both directions.
     largest: u16,
     /// Whether an end was saturated, so that a full queue may explain the loss.
     is_under_load: bool,
 }
 
-/// The search for the largest payload that passes.
+/// The packets that a share of loss refers to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct MtuSearch {
-    /// The largest payload that has arrived in the last test.
-    passes: u16,
-    /// The smallest payload above `passes` that the last test has tried.
-    fails: u16,
-    /// The tests in a row without a frame of full size.
-    tests: usize,
+enum Sizes {
+    All,
+    Large,
+}
+
+/// Loss in several tests.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct LastingLoss {
+    sizes: Sizes,
+    counts: [PacketCount; 2],
 }
 
 impl PathHistory {
@@ -145,43 +161,67 @@ impl PathHistory {
 
     /// Whether a limit has just appeared, so that its blame is still open.
     pub fn has_new_limit(&self) -> bool {
-        self.limit.is_some_and(|limit| limit.tests < MAX_SEARCH_TESTS)
+        self.limit.is_some_and(MtuSearch::is_new)
     }
 
     /// The packets of each direction during the present trouble. Without trouble, those since the last loss.
     pub fn counts(&self) -> [PacketCount; 2] {
-        self.lossy.unwrap_or_else(|| match self.troubled_since {
-            Some(since) => total(self.since(since)),
-            None => total(self.samples.iter().rev().take_while(|sample| !sample.has_loss())),
-        })
+        match (self.lossy, self.troubled_since) {
+            (Some(loss), _) => loss.counts,
+            (None, Some(since)) => total(self.since(since), Sizes::All),
+            (None, None) => total(self.since_last_loss(), Sizes::All),
+        }
     }
 
     pub fn fault(&self) -> Option<Fault> {
-        let limit = self.limit.filter(|limit| limit.tests >= MIN_TESTS_FOR_FAULT).map(|limit| {
-            let is_exact = limit.fails == limit.passes + 1 || limit.tests >= MAX_SEARCH_TESTS;
-            Fault::Limit { largest: if is_exact { limit.passes } else { limit.fails - 1 }, is_exact }
-        });
-        self.lossy.map(Fault::Loss).or(limit)
+        self.lossy.map(|loss| Fault::Loss(loss.counts)).or_else(|| self.limit?.fault())
+    }
+
+    /// Whether the fault is a loss of large packets, while small ones fare much better.
+    pub fn loses_large_packets(&self) -> bool {
+        self.lossy.is_some_and(|loss| loss.sizes == Sizes::Large)
     }
 
     /// The lasting loss of a path with a saturated end.
     pub fn congestion(&self) -> Option<[PacketCount; 2]> {
         let samples = self.since(self.troubled_since?);
-        lasting_loss(samples.clone(), CONGESTED_PER_MILLE)
-            .filter(|_| samples.clone().any(|it| it.is_under_load))
+        let loss = lasting_loss(samples.clone(), CONGESTED_PER_MILLE)?;
+        samples.clone().any(|it| it.is_under_load).then_some(loss.counts)
     }
 
-    /// Whether this path has clearly been free of the other path's fault since the other's trouble began.
+    /// Whether several recent tests have had duplicates. A switch that floods for a moment spoils one.
+    pub fn has_duplicates(&self) -> bool {
+        self.tests_with_duplicates() >= MIN_TESTS_FOR_FAULT
+    }
+
+    /// Whether duplicates may hide lost packets in the next test.
+    pub(super) fn expects_duplicates(&self) -> bool {
+        self.tests_with_duplicates() > 0
+    }
+
+    /// Whether the only trouble is an MTU limit whose search has ended. Further tests would show nothing new.
+    pub(super) fn has_only_known_limit(&self) -> bool {
+        self.limit.is_some_and(|limit| !limit.is_new())
+            && self.lossy.is_none()
+            && (self.clean_packets >= CLEAN_AFTER_TROUBLE || !self.samples.iter().any(TestResult::has_loss))
+    }
+
+    /// Whether more large frames would tell more: the path is not known to lose small ones too.
+    pub(super) fn needs_large_frames(&self) -> bool {
+        self.lossy.is_none() || self.loses_large_packets()
+    }
+
+    /// Whether this path has clearly been free of the other path's fault since the other's trouble began. A
+    /// path with a higher limit is better than one with a lower limit.
     pub(super) fn is_better_than(&self, other: &Self) -> bool {
         let Some(since) = other.troubled_since else { return false };
-        let Some(counts) = other.lossy else {
-            return self
-                .since(since)
-                .last()
-                .zip(other.limit)
-                .is_some_and(|(it, limit)| self.limit.is_none() && it.largest >= limit.fails);
+        let Some(LastingLoss { sizes, counts }) = other.lossy else {
+            let passes = |limit: MtuSearch| {
+                self.samples.back().is_some_and(|it| it.at >= limit.since && it.largest >= limit.dropped())
+            };
+            return other.limit.is_some_and(passes);
         };
-        let [bad, own] = [counts, total(self.since(since))].map(|[there, back]| there + back);
+        let [bad, own] = [counts, total(self.since(since), sizes)].map(|[there, back]| there + back);
         // The other path was singled out for its loss, so two standard deviations of it may be chance.
         let expected = own.sent * bad.lost.saturating_sub((4 * bad.lost).isqrt()) / bad.sent;
         self.lossy.is_none() && expected >= MIN_EXPECTED_LOSSES && own.lost * BETTER_FACTOR <= expected
@@ -190,49 +230,57 @@ impl PathHistory {
     /// One burst of the next test. Full frames come first, so that a full queue does not look like a limit.
     pub(super) fn volleys(&self, size: u16, full: u32) -> Vec<Volley> {
         let size = size.min(MAX_PAYLOAD);
-        let Some(MtuSearch { passes, fails, .. }) = self.limit.filter(|limit| limit.passes < size) else {
-            return vec![
+        match self.limit.filter(|limit| limit.passes < size) {
+            Some(limit) => limit.volleys(size),
+            None => vec![
                 Volley { size, copies: full },
                 Volley { size: MIN_PAYLOAD, copies: FRAMES_PER_BURST - full },
-            ];
-        };
-        let step = |number| u16::try_from(u32::from(fails - passes) * number / SEARCH_STEPS).unwrap_or(0);
-        let between = (0..=SEARCH_STEPS).map(|number| (passes + step(number)).min(size));
-        let others = [MIN_PAYLOAD].into_iter().chain(between).map(|size| Volley { size, copies: 1 });
-        [Volley { size, copies: 2 }].into_iter().chain(others).collect()
+            ],
+        }
     }
 
-    /// Records a test: for each direction, the payload sizes with their packets. The caller ensures that some
-    /// packets have arrived in both directions.
-    pub(super) fn add(&mut self, directions: &[Vec<(u16, PacketCount)>; 2], at: Tick) {
-        let largest_of = |all: &Vec<(u16, PacketCount)>| {
-            all.iter().filter(|(_, it)| it.lost < it.sent).map(|(size, _)| *size).max()
-        };
-        let largest = directions.iter().filter_map(largest_of).min().unwrap_or(0);
-        let up_to = |limit: u16| -> [PacketCount; 2] {
-            directions
-                .each_ref()
-                .map(|all| all.iter().filter(|(size, _)| *size <= limit).map(|(_, it)| *it).sum())
-        };
-        let mut counts = up_to(largest);
-        match directions[0].iter().map(|(size, _)| *size).filter(|size| *size > largest).min() {
-            None => self.limit = None,
-            // With that much loss, the large frames may have been unlucky.
-            Some(_) if counts.iter().any(|it| it.lost * 2 > it.sent) => counts = up_to(u16::MAX),
-            Some(fails) => {
-                self.limit = Some(MtuSearch {
-                    passes: largest,
-                    fails,
-                    tests: self.limit.map_or(0, |it| it.tests) + 1,
-                });
+    /// Records a test. The caller ensures that some packets have arrived in both directions.
+    pub(super) fn add(&mut self, directions: &[Arrivals; 2], at: Tick) {
+        let was_known = self.has_only_known_limit();
+        // With duplicates, a surplus does not prove that a missed packet has arrived.
+        if !self.expects_duplicates() {
+            for (direction, arrivals) in directions.iter().enumerate() {
+                arrivals.late.iter().for_each(|(size, late)| self.take_back(direction, *size, *late));
             }
         }
-        let sample = TestResult { at, counts, largest, is_under_load: false };
+        let largest_of = |all: &Arrivals| {
+            all.counts.iter().filter(|(_, it)| it.lost < it.sent).map(|(size, _)| *size).max()
+        };
+        let largest = directions.iter().filter_map(largest_of).min().unwrap_or(0);
+        let within = |sizes: RangeInclusive<u16>| -> [PacketCount; 2] {
+            directions.each_ref().map(|all| {
+                all.counts.iter().filter(|(size, _)| sizes.contains(size)).map(|(_, it)| *it).sum()
+            })
+        };
+        let mut counted = largest;
+        match directions[0].counts.iter().map(|(size, _)| *size).filter(|size| *size > largest).min() {
+            None => self.limit = None,
+            // With that much loss, the large frames may have been unlucky.
+            Some(_) if within(0..=largest).iter().any(|it| it.lost * 2 > it.sent) => counted = u16::MAX,
+            Some(fails) => self.limit = Some(MtuSearch::after(self.limit, largest, fails, at)),
+        }
+        let sample = TestResult {
+            at,
+            counts: within(0..=counted),
+            large: within(MIN_PAYLOAD + 1..=counted),
+            has_duplicates: directions.iter().any(|it| it.has_duplicates),
+            largest,
+            is_under_load: false,
+        };
         self.clean_packets = if sample.has_loss() {
             0
         } else {
-            self.clean_packets.saturating_add((counts[0] + counts[1]).sent)
+            self.clean_packets.saturating_add((sample.counts[0] + sample.counts[1]).sent)
         };
+        // A known limit may last for months. Further trouble on its path is new, and needs its own blame.
+        if was_known && (sample.has_loss() || self.has_new_limit()) {
+            self.troubled_since = None;
+        }
         if sample.has_loss() || self.limit.is_some() {
             self.troubled_since.get_or_insert(at);
         }
@@ -242,13 +290,6 @@ impl PathHistory {
         self.samples.push_back(sample);
     }
 
-    /// Forgets the tests with loss, and an MTU limit that is no fault yet. This is for a switch that has
-    /// counted late: the packets that seemed lost may have arrived.
-    pub(super) fn discard_recent_losses(&mut self) {
-        self.samples.retain(|sample| !sample.has_loss());
-        self.limit.take_if(|limit| limit.tests < MIN_TESTS_FOR_FAULT);
-    }
-
     /// Judges the loss after a test. `is_saturated` is `None` while the traffic of an end is unknown.
     pub(super) fn conclude(&mut self, is_saturated: Option<bool>, now: Tick) {
         let Some(since) = self.troubled_since else { return };
@@ -256,49 +297,90 @@ impl PathHistory {
             // Traffic is known only afterwards.
             self.samples.iter_mut().for_each(|sample| sample.is_under_load = true);
         }
+        let sizes = self.lossy.map_or(Sizes::All, |loss| loss.sizes);
         let is_slight = |it: &PacketCount| {
             it.sent * 2 >= CLEAN_AFTER_FAULT && it.lost * 1000 < it.sent * HEALED_PER_MILLE
         };
-        if self.clean_packets >= CLEAN_AFTER_FAULT || total(self.since(since)).iter().all(is_slight) {
+        if self.clean_packets >= CLEAN_AFTER_FAULT || total(self.since(since), sizes).iter().all(is_slight) {
             self.lossy = None;
         } else if self.clean_packets == 0 && (is_saturated.is_some() || since + timing::TRAFFIC_KNOWN <= now)
         {
             self.lossy = lasting_loss(self.since(since).filter(|it| !it.is_under_load), FAULT_PER_MILLE)
                 .or(self.lossy);
         }
-        if self.lossy.is_none() && self.limit.is_none() && self.clean_packets >= CLEAN_AFTER_TROUBLE {
+        if self.lossy.is_none() && self.limit.is_none() && self.is_clean_again() {
             self.troubled_since = None;
         }
+    }
+
+    fn is_clean_again(&self) -> bool {
+        let last_loss = self.samples.iter().rfind(|sample| sample.has_loss());
+        let was_of_large =
+            last_loss.is_some_and(|it| it.counts.map(|all| all.lost) == it.large.map(|large| large.lost));
+        let [there, back] = total(self.since_last_loss(), Sizes::Large);
+        self.clean_packets >= CLEAN_AFTER_TROUBLE
+            && (!was_of_large || (there + back).sent >= LARGE_AFTER_TROUBLE)
+    }
+
+    /// Takes back the latest losses of packets of this size, which the switch has now counted.
+    fn take_back(&mut self, direction: usize, size: u16, mut late: u32) {
+        for sample in self.samples.iter_mut().rev() {
+            let (all, large) = (&mut sample.counts[direction].lost, &mut sample.large[direction].lost);
+            let found = late.min(if size > MIN_PAYLOAD { *large } else { *all - *large });
+            *large -= if size > MIN_PAYLOAD { found } else { 0 };
+            *all -= found;
+            late -= found;
+        }
+    }
+
+    fn tests_with_duplicates(&self) -> usize {
+        self.samples.iter().filter(|sample| sample.has_duplicates).count()
     }
 
     fn since(&self, since: Tick) -> impl Iterator<Item = &TestResult> + Clone {
         self.samples.iter().filter(move |sample| sample.at >= since)
     }
+
+    fn since_last_loss(&self) -> impl Iterator<Item = &TestResult> + Clone {
+        self.samples.iter().rev().take_while(|sample| !sample.has_loss())
+    }
 }
 
-fn total<'a>(samples: impl Iterator<Item = &'a TestResult> + Clone) -> [PacketCount; 2] {
-    [0, 1].map(|direction| samples.clone().map(|sample| sample.counts[direction]).sum())
+fn total<'a>(samples: impl Iterator<Item = &'a TestResult> + Clone, sizes: Sizes) -> [PacketCount; 2] {
+    [0, 1].map(|direction| samples.clone().map(|sample| sample.of(sizes)[direction]).sum())
 }
 
 /// The total of the samples, if several of them have loss, and one direction loses at least `per_mille` even
-/// without its worst sample.
+/// without its worst sample. Only large packets count if small ones fare clearly better.
 fn lasting_loss<'a>(
     samples: impl Iterator<Item = &'a TestResult> + Clone,
     per_mille: u32,
-) -> Option<[PacketCount; 2]> {
-    let counts = total(samples.clone());
+) -> Option<LastingLoss> {
+    let [all, large] = [Sizes::All, Sizes::Large]
+        .map(|sizes| total(samples.clone(), sizes).into_iter().sum::<PacketCount>());
+    let small = PacketCount { sent: all.sent - large.sent, lost: all.lost - large.lost };
+    let spares_small = small.lost * BETTER_FACTOR * large.sent < large.lost * small.sent;
+    let sizes = if spares_small { Sizes::Large } else { Sizes::All };
+    let counts = total(samples.clone(), sizes);
     let is_lossy = |direction: usize| {
-        let worst = samples.clone().map(|sample| sample.counts[direction].lost).max().unwrap_or(0);
+        let worst = samples.clone().map(|sample| sample.of(sizes)[direction].lost).max().unwrap_or(0);
         let lost = counts[direction].lost - worst;
         lost >= MIN_LOST_PACKETS && lost * 1000 >= counts[direction].sent * per_mille
     };
     let is_repeated = samples.clone().filter(|sample| sample.has_loss()).count() >= MIN_TESTS_FOR_FAULT;
-    (is_repeated && (is_lossy(0) || is_lossy(1))).then_some(counts)
+    (is_repeated && (is_lossy(0) || is_lossy(1))).then_some(LastingLoss { sizes, counts })
 }
 
 impl TestResult {
     fn has_loss(&self) -> bool {
         self.counts.iter().any(|count| count.lost > 0)
+    }
+
+    fn of(&self, sizes: Sizes) -> [PacketCount; 2] {
+        match sizes {
+            Sizes::All => self.counts,
+            Sizes::Large => self.large,
+        }
     }
 }
 
@@ -323,6 +405,10 @@ impl Fault {
     pub fn merge(self, other: Self) -> Self {
         match (self, other) {
             (Self::Loss(one), Self::Loss(other)) => Self::Loss([one[0] + other[0], one[1] + other[1]]),
+            (
+                Self::Limit { largest: one, is_exact: true },
+                Self::Limit { largest: other, is_exact: true },
+            ) => Self::Limit { largest: one.min(other), is_exact: true },
             (Self::Loss(_) | Self::Limit { is_exact: true, .. }, Self::Limit { .. }) => self,
             (Self::Limit { .. }, _) => other,
         }

@@ -10,16 +10,20 @@
 //! |---|---|
 //! | `survey` | which paths the networks need |
 //! | `round` | which of them are tested next, within the budget |
+//! | `arrivals` | which packets of a test were lost, late or duplicated |
 //! | `history` | whether one path has a fault |
+//! | `limit` | the largest payload that passes |
 //! | `blame` | whose fault that is |
 //! | `records` | when a host is sick, and when it has recovered |
 //! | `health` | what follows for the roles of a host |
 //!
 //! The reconciler keeps the [`PathTable`] and ends its waits, so readers need no clock.
 
+mod arrivals;
 mod blame;
 mod health;
 mod history;
+mod limit;
 mod records;
 mod round;
 mod survey;
@@ -133,6 +137,8 @@ pub struct MeasuredPath {
     silent_tests: u8,
     /// Whether the last test has no result, so that the next one may count its packets too.
     is_uncounted: bool,
+    /// The packets that may still be counted, from the first end and towards it.
+    debts: [arrivals::Debts; 2],
 }
 
 impl End {

@@ -11,7 +11,7 @@
 //! two further hosts, the *witnesses*. `blame.rs` compares their results.
 //!
 //! A link between pools may be slow, and tests that fill it would cause the loss that they report. So a link
-//! also carries only one burst in a slot, and that burst has only one frame of full size.
+//! also carries only one burst in a slot, and its paths share [`FULL_SIZE_FRAMES_PER_LINK`].
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,12 +21,16 @@ use std::{
 use asterism_model::{HostId, NetworkState, PoolLink, PrivateNetwork, TunnelKind, path_bridge::TrafficLevel};
 use serde::{Deserialize, Serialize};
 
-use super::{End, PacketCount, Pair, PathTable, ordered, pair_of};
+use super::{End, MAX_SILENT_TESTS, MeasuredPath, Pair, PathTable, arrivals::Arrivals, ordered, pair_of};
 use crate::{
     base::{tick::Tick, timing},
     layout::participants::Participants,
 };
 
+/// The frames that a host sends at once. More would find loss sooner, and cost more bandwidth.
+pub(super) const FRAMES_PER_BURST: u32 = 16;
+/// The payload of the shortest Ethernet frame.
+pub(super) const MIN_PAYLOAD: u16 = 46;
 /// The time slots of a round, and so the most paths that a host tests in it. More slots would make rounds
 /// longer. Fewer would make the paths of a center take turns sooner. [`TakenSlots`] has room for 32.
 const SLOTS_PER_ROUND: u32 = 24;
@@ -36,6 +40,9 @@ const ODD_SLOTS: u32 = 0xaaaa_aaaa;
 /// The frames of full size in a burst inside a pool: as many as TCP sends at its start. A bad cable loses
 /// large frames more often than small ones.
 const FULL_SIZE_FRAMES_PER_BURST: u32 = 10;
+/// The frames of full size that the paths of a link share in a round; each burst has at least one. If one of
+/// 16 routes drops them, about one is lost in each round. They take 64 kbit/s in each direction.
+const FULL_SIZE_FRAMES_PER_LINK: u32 = 16;
 /// The bursts in each direction of a watched path. Other paths get one. More bursts would prove a fault
 /// sooner, and leave slots for fewer paths.
 const BURSTS_PER_WATCHED_PATH: usize = 4;
@@ -60,6 +67,10 @@ pub struct Round {
     pub is_awaited: bool,
     /// The hosts whose traffic level the result should report.
     pub traffic_of: BTreeSet<HostId>,
+    /// The ends of troubled paths. The traffic level of their hosts covers only these transports.
+    pub troubled: BTreeSet<End>,
+    /// Whether a path is about to be given up as silent. Its switches then get [`timing::LATE_COUNTING`].
+    pub is_patient: bool,
 }
 
 /// The test of one path, in both directions.
@@ -70,6 +81,8 @@ pub struct Test {
     /// The frames of one burst.
     pub volleys: Vec<Volley>,
     pub is_encrypted: bool,
+    /// Whether each frame has its own counter, so that no duplicate makes up for another frame.
+    pub counts_each_frame: bool,
 }
 
 /// One direction of a [`Test`]: who sends to whom, and when.
@@ -84,7 +97,7 @@ pub struct Direction {
     pub slots: Vec<u32>,
 }
 
-/// The frames of one size in a burst. The receiver counts them together.
+/// Several frames of one size.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Volley {
     /// The bytes after the Ethernet header.
@@ -107,8 +120,8 @@ pub enum PathNews {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Counted {
     pub began: Tick,
-    /// The frames that have arrived since the last result, by test, direction and volley. `None` unless both
-    /// switches have confirmed each step.
+    /// The frames that have arrived since the last result, by test, direction and [counter](Test::counters).
+    /// Damaged frames don't count. `None` unless both switches have confirmed each step.
     pub arrived: Vec<Option<[Vec<u32>; 2]>>,
     /// The traffic levels of the hosts in [`Round::traffic_of`], as far as they are known yet.
     pub traffic: Vec<(HostId, TrafficLevel)>,
@@ -135,6 +148,50 @@ impl SamplingQuotas {
     }
 }
 
+/// Divides [`FULL_SIZE_FRAMES_PER_LINK`] among the paths of each link.
+struct LinkShares(BTreeMap<PoolLink, Share>);
+
+enum Share {
+    /// No path is watched, and this many are due.
+    Equal(u32),
+    /// The watched path with the oldest trouble gets all, so that it soon has enough for a proof. `None` if
+    /// it also loses small frames: the link may then be full.
+    Single(Option<Pair>),
+}
+
+impl LinkShares {
+    fn of(state: &NetworkState, due: &[(&Pair, &MeasuredPath)], watched: &BTreeSet<Pair>) -> Self {
+        let mut links: BTreeMap<PoolLink, Vec<_>> = BTreeMap::new();
+        for (pair, path) in due {
+            if let Some(link) = state.pool_link(pair[0].host, pair[1].host) {
+                links.entry(link).or_default().push((**pair, &path.history));
+            }
+        }
+        let shares = links.into_iter().map(|(link, paths)| {
+            let first = paths
+                .iter()
+                .filter(|(pair, _)| watched.contains(pair))
+                .min_by_key(|(pair, it)| (it.troubled_since().is_none(), it.troubled_since(), *pair));
+            let share = match first {
+                Some((pair, history)) => Share::Single(history.needs_large_frames().then_some(*pair)),
+                None => Share::Equal(paths.len().try_into().unwrap_or(u32::MAX)),
+            };
+            (link, share)
+        });
+        Self(shares.collect())
+    }
+
+    /// The frames of full size in each burst of a due path. Half a burst fits the queue of a slow link.
+    fn per_burst(&self, link: PoolLink, pair: &Pair, bursts: usize) -> u32 {
+        let parts = match self.0[&link] {
+            Share::Equal(paths) => paths,
+            Share::Single(chosen) if chosen == Some(*pair) => bursts.try_into().unwrap_or(u32::MAX),
+            Share::Single(_) => return 1,
+        };
+        (FULL_SIZE_FRAMES_PER_LINK / parts).clamp(1, FRAMES_PER_BURST / 2)
+    }
+}
+
 /// The order in which the paths of a round get their slots; the lowest comes first. Watched paths decide who
 /// is to blame and awaited ones hold up a change, so they precede the rest, which take turns.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -149,7 +206,7 @@ struct SlotOrder {
 /// a few paths, so new trouble without a known cause precedes trouble that is old or explained.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Urgency {
-    /// A sick end explains the trouble, or it has lasted for [`timing::PATH_RESULT`].
+    /// A sick end explains the trouble, it is a known limit, or it has lasted for [`timing::PATH_RESULT`].
     is_explained_or_old: bool,
     has_sick_end: bool,
     /// Only a path with a fault can show that its sick end has healed.
@@ -175,6 +232,11 @@ impl PathTable {
         self.paths.values().any(|path| path.history.troubled_since().is_some())
     }
 
+    /// Whether the last round has reported the host's traffic level.
+    pub(crate) fn knows_traffic_of(&self, host: HostId) -> bool {
+        self.traffic.contains_key(&host)
+    }
+
     /// Chooses the tests of the next round. A round that is not regular has only the paths that a change or a
     /// move waits for.
     pub(crate) fn plan_round(&mut self, state: &NetworkState, is_regular: bool, now: Tick) -> Round {
@@ -197,7 +259,8 @@ impl PathTable {
             });
         }
         let is_awaited = due.iter().any(|(_, path)| path.asked_at.is_some());
-        let mut slots = TakenSlots::default();
+        let is_patient = due.iter().any(|(_, path)| path.silent_tests == MAX_SILENT_TESTS - 1);
+        let (mut slots, shares) = (TakenSlots::default(), LinkShares::of(state, &due, &watched));
         let tests = due.into_iter().filter_map(|(pair @ &[one, other], path)| {
             let owner = state.network_or_trunk(path.network)?;
             let link = state.pool_link(one.host, other.host);
@@ -207,18 +270,18 @@ impl PathTable {
             let taken = slots.take([one.host, other.host], link, bursts)?;
             let directions =
                 [direction(state, owner, one, other, &taken)?, direction(state, owner, other, one, &taken)?];
+            let full = link.map_or(FULL_SIZE_FRAMES_PER_BURST, |link| shares.per_burst(link, pair, bursts));
             Some(Test {
                 directions,
-                volleys: path
-                    .history
-                    .volleys(path.size, if link.is_some() { 1 } else { FULL_SIZE_FRAMES_PER_BURST }),
+                volleys: path.history.volleys(path.size, full),
                 is_encrypted: path.is_encrypted,
+                counts_each_frame: path.history.expects_duplicates(),
             })
         });
         let troubled = self.paths.iter().filter(|(_, path)| path.history.troubled_since().is_some());
-        let traffic_of =
-            troubled.flat_map(|(pair, _)| pair.map(|end| end.host)).chain(self.slowed_at.keys().copied());
-        Round { began: now, tests: tests.collect(), is_awaited, traffic_of: traffic_of.collect() }
+        let troubled = BTreeSet::from_iter(troubled.flat_map(|(pair, _)| *pair));
+        let traffic_of = troubled.iter().map(|end| end.host).chain(self.slowed_at.keys().copied()).collect();
+        Round { began: now, tests: tests.collect(), is_awaited, traffic_of, troubled, is_patient }
     }
 
     fn sampling_quotas(&self) -> SamplingQuotas {
@@ -264,7 +327,9 @@ impl PathTable {
             let is_needed =
                 (path.has_tunnel || is_explained) && pair.iter().all(|end| self.is_ready(end.host));
             let urgency = Urgency {
-                is_explained_or_old: is_explained || now >= since + timing::PATH_RESULT,
+                is_explained_or_old: is_explained
+                    || path.history.has_only_known_limit()
+                    || now >= since + timing::PATH_RESULT,
                 has_sick_end: is_explained,
                 has_sick_end_but_no_fault: is_explained && path.history.fault().is_none(),
                 is_between_pools,
@@ -317,14 +382,15 @@ impl PathTable {
         let Some(path) = self.paths.get_mut(&pair) else { return };
         path.tested_at = Some(began);
         let was_uncounted = std::mem::replace(&mut path.is_uncounted, arrived.is_none());
+        let directions = [0, 1].map(|at| {
+            let shown = arrived.into_iter().flat_map(|it| it[at].iter().copied());
+            // The packets of a test without a result may all be counted later.
+            path.debts[at].settle(&test.counters(&test.directions[at]), shown.chain(std::iter::repeat(0)))
+        });
         let Some(arrived) = arrived else { return };
-        let [Some(there), Some(back)] = [0, 1].map(|at| losses(test, &test.directions[at], &arrived[at]))
-        else {
-            if !was_uncounted {
-                path.history.discard_recent_losses();
-            }
+        if was_uncounted && directions.iter().any(Arrivals::has_surplus) {
             return;
-        };
+        }
         if arrived.iter().any(|volleys| volleys.iter().all(|frames| *frames == 0)) {
             path.silent_tests = path.silent_tests.saturating_add(1);
             path.asked_at = path.asked_at.filter(|_| !path.is_silent());
@@ -335,21 +401,12 @@ impl PathTable {
         let had_fault = path.history.fault().is_some();
         let levels = pair.map(|end| self.traffic.get(&end.host));
         let is_saturated = levels.contains(&Some(&TrafficLevel::Saturated));
-        path.history.add(&[there, back], began);
+        path.history.add(&directions, began);
         path.history.conclude((is_saturated || !levels.contains(&None)).then_some(is_saturated), now);
         if had_fault && path.history.fault().is_none() {
             pair.into_iter().for_each(|end| self.recover(end));
         }
     }
-}
-
-/// The sent and lost packets of one direction, by payload size. `None` if more have arrived than were sent.
-fn losses(test: &Test, direction: &Direction, arrived: &[u32]) -> Option<Vec<(u16, PacketCount)>> {
-    let count = |(volley, arrived): (&Volley, &u32)| {
-        let sent = direction.sent(volley);
-        Some((volley.size, PacketCount { sent, lost: sent.checked_sub(*arrived)? }))
-    };
-    test.volleys.iter().zip(arrived).map(count).collect()
 }
 
 fn direction(

@@ -87,6 +87,7 @@ impl PathTable {
             tested_at: None,
             silent_tests: 0,
             is_uncounted: true,
+            debts: Default::default(),
         });
         if size > path.size {
             (path.network, path.size) = (owner.id, size);

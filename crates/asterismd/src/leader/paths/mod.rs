@@ -62,7 +62,11 @@ impl PathTester {
         let (switches, labels, inbox) = (self.switches.clone(), self.labels.clone(), self.inbox.clone());
         let task = async move {
             let arrived = round::run(&round, &switches, &labels).await;
-            let traffic = meters.iter().filter_map(|(host, meter)| Some((*host, meter.level()?))).collect();
+            let level = |(host, meter): (&HostId, &TrafficMeter)| {
+                let troubled = round.troubled.iter().filter(|end| end.host == *host).map(|end| end.address);
+                Some((*host, meter.level(&Vec::from_iter(troubled))?))
+            };
+            let traffic = meters.iter().filter_map(level).collect();
             // The receiving loop may have ended already.
             let _ = inbox
                 .send(Event::Paths(PathNews::Counted(Counted { began: round.began, arrived, traffic })))

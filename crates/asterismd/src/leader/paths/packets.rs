@@ -1,12 +1,23 @@
 //! The frames of a test, the actions that send them, and the flows that count them. Pure.
+//!
+//! | table | flows |
+//! |---|---|
+//! | 0 | one for each label: counts its frames, and lets connection tracking check their checksums |
+//! | 1 | one: sends frames with a wrong checksum to table 2, and adds the flow for their label there |
+//! | 2 | one for each label that has had damaged frames: counts them |
+//!
+//! No connection is stored. A host whose connection table is full drops frames after table 0, so they still
+//! count as arrived.
 
 use std::{
+    collections::BTreeMap,
     hash::{BuildHasher as _, RandomState},
     net::IpAddr,
 };
 
-use asterism_model::encryption::GUARD_MARK;
-use asterism_openflow::{Action, Field, Flow, FlowStats, Request};
+use asterism_firewall::zone;
+use asterism_model::{encryption::GUARD_MARK, path_bridge::NO_NETWORK};
+use asterism_openflow::{Action, Field, Flow, FlowStats, Learn, Match, Request, Spec};
 use asterism_planner::{
     Tick,
     paths::{Direction, Test},
@@ -16,8 +27,21 @@ const ETHERNET_HEADER: usize = 14;
 const IP_HEADER: u16 = 20;
 /// The dynamic ports have these bits. No switch takes them for BFD or for a tunnel.
 const DYNAMIC_PORTS: u16 = 0xc000;
+/// Each byte of the payload. It has both kinds of bits, so that a bit that is stuck changes the checksum.
+const FILLER: u8 = 0x5a;
+const IPV4: u16 = 0x0800;
+const UDP: u16 = 17;
+const UDP_HEADER: u16 = 8;
 
-/// The MAC address of the frames of one volley, by which its receiver counts them.
+const ARRIVED: u8 = 0;
+const CHECKED: u8 = 1;
+const DAMAGED: u8 = 2;
+/// The bits "tracked" and "invalid".
+const INVALID: Match = Field::CtState.has(0x30);
+/// Only a bound for safety: a frame reaches table 1 only with a label that has a flow in table 0.
+const MOST_DAMAGED_LABELS: u32 = 4096;
+
+/// The MAC address of the frames that a receiver counts together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Label(u128);
 
@@ -32,12 +56,12 @@ pub struct Packet {
 }
 
 impl Labels {
-    /// One for each volley: a locally administered unicast address.
+    /// One for each [counter](Test::counters): a locally administered unicast address.
     pub fn of(&self, test: &Test, direction: &Direction) -> Vec<Label> {
-        let label = |volley: usize| {
-            self.0.hash_one((direction.from, direction.to, volley)) & 0xfcff_ffff_ffff | 0x0200_0000_0000
+        let label = |counter: usize| {
+            self.0.hash_one((direction.from, direction.to, counter)) & 0xfcff_ffff_ffff | 0x0200_0000_0000
         };
-        (0..test.volleys.len()).map(|volley| Label(label(volley).into())).collect()
+        (0..test.counters(direction).len()).map(|counter| Label(label(counter).into())).collect()
     }
 
     /// Bonds and routers choose a link by a hash of the inner packet, so each frame gets other ports.
@@ -47,28 +71,64 @@ impl Labels {
             set_address(direction.destination, [Field::TunDst, Field::TunIpv6Dst]),
         ];
         setup.extend(test.is_encrypted.then(|| Action::Set(Field::PktMark.is(GUARD_MARK.into()))));
-        let packets = test.volleys.iter().zip(self.of(test, direction)).map(|(volley, label)| {
+        let labels = self.of(test, direction);
+        let frames_per_burst = labels.len() / direction.slots.len();
+        let burst = direction.slots.iter().take_while(|it| **it != slot).count();
+        let mut own_labels = labels.iter().skip(burst * frames_per_burst).filter(|_| test.counts_each_frame);
+        let packets = test.volleys.iter().zip(&labels).map(|(volley, label)| {
             let port = |copy: u32| self.0.hash_one((label, round, slot, copy)) as u16 | DYNAMIC_PORTS;
-            let copies = (1..=volley.copies).flat_map(|copy| {
-                [Action::Set(Field::UdpDst.is(port(copy).into())), Action::Output(direction.kind.test_port())]
-            });
-            Packet {
-                actions: setup.iter().cloned().chain(copies).collect(),
-                frame: frame(label, volley.size, port(0)),
+            let mut actions = setup.clone();
+            for copy in 1..=volley.copies {
+                if let Some(own) = own_labels.next() {
+                    actions.extend([Field::EthDst, Field::EthSrc].map(|it| Action::Set(it.is(own.0))));
+                }
+                actions.push(Action::Set(Field::UdpDst.is(port(copy).into())));
+                actions.push(Action::Output(direction.kind.test_port()));
             }
+            Packet { actions, frame: frame(*label, volley.size, port(0)) }
         });
         packets.collect()
     }
 }
 
 impl Label {
-    pub fn flow(self) -> Flow {
-        Flow::new(0, 1, vec![Field::EthDst.is(self.0)], Vec::new())
+    /// Without `checks`, the flow only counts.
+    pub fn flow(self, checks: bool) -> Flow {
+        let track = checks.then_some(Action::Track { zone: zone(NO_NETWORK.0), table: CHECKED });
+        let matches = vec![Field::EthDst.is(self.0), Field::EthType.is(IPV4.into())];
+        Flow::new(ARRIVED, 1, matches, Vec::from_iter(track))
     }
+}
 
-    pub fn counted_by(flow: &FlowStats) -> Option<Self> {
-        flow.value(Field::EthDst).map(Self)
+/// The flow that counts damaged frames. Their counters appear on demand, so a healthy switch lists none.
+pub fn damage_flow() -> Flow {
+    let learn = Learn {
+        table: DAMAGED,
+        priority: 1,
+        cookie: 0,
+        limit: MOST_DAMAGED_LABELS,
+        lifetime_s: 0,
+        result: None,
+        specs: vec![Spec::Equals { field: Field::EthDst, from: Field::EthDst }],
+    };
+    Flow::new(CHECKED, 1, vec![INVALID], vec![Action::Learn(Box::new(learn)), Action::Call(DAMAGED)])
+}
+
+pub fn has_damage_flow(flows: &[FlowStats]) -> bool {
+    flows.iter().any(|flow| flow.table == CHECKED)
+}
+
+/// The undamaged frames of each label that has a flow.
+pub fn intact_frames(flows: &[FlowStats]) -> BTreeMap<Label, u64> {
+    let of_table = |table: u8| {
+        let flows = flows.iter().filter(move |flow| flow.table == table);
+        flows.filter_map(|flow| Some((Label(flow.value(Field::EthDst)?), flow.packets)))
+    };
+    let mut frames = BTreeMap::from_iter(of_table(ARRIVED));
+    for (label, damaged) in of_table(DAMAGED) {
+        frames.entry(label).and_modify(|all| *all = all.saturating_sub(damaged));
     }
+    frames
 }
 
 impl Packet {
@@ -87,17 +147,51 @@ fn set_address(address: IpAddr, [v4, v6]: [Field; 2]) -> Action {
 /// A UDP packet that must not be fragmented, like those of TCP. A learning bridge drops a frame from an
 /// address to itself, so no VM would get it even through a tunnel with the same key.
 fn frame(label: Label, size: u16, port: u16) -> Vec<u8> {
-    const IPV4: u16 = 0x0800;
-    const CHECKSUM: usize = 5;
-    // TTL 64 and UDP, from 198.18.0.1 to 198.18.0.2. RFC 2544 reserves these addresses for tests.
-    let mut ip = [0x4500, size, 0, 0x4000, 0x4011, 0, 0xc612, 1, 0xc612, 2];
-    ip[CHECKSUM] = !ip.iter().fold(0_u16, |sum, word| {
-        let (sum, carry) = sum.overflowing_add(*word);
-        sum + u16::from(carry)
-    });
-    let udp = [port, port, size - IP_HEADER, 0];
+    // From 198.18.0.1 to 198.18.0.2. RFC 2544 reserves these addresses for tests.
+    const ADDRESSES: [u16; 4] = [0xc612, 1, 0xc612, 2];
+    const TTL: u16 = 64 << 8;
+    let sum = |words: &[u16]| words.iter().copied().map(u32::from).sum::<u32>();
+    let mut ip = [0x4500, size, 0, 0x4000, TTL | UDP, 0];
+    ip[5] = checksum(sum(&ip) + sum(&ADDRESSES));
+    let length = size - IP_HEADER;
+    let (mut udp, filled) = ([port, port, length, 0], u32::from(length - UDP_HEADER));
+    // Every second byte is the high one of a word, from the first on.
+    let payload = u32::from(FILLER) * (filled.div_ceil(2) * 256 + filled / 2);
+    // A zero would say that there is no checksum.
+    udp[3] = match checksum(sum(&ADDRESSES) + sum(&[UDP, length]) + sum(&udp) + payload) {
+        0 => u16::MAX,
+        other => other,
+    };
     let mut frame = label.0.to_be_bytes()[10..].repeat(2);
-    frame.extend([IPV4].into_iter().chain(ip).chain(udp).flat_map(u16::to_be_bytes));
-    frame.resize(ETHERNET_HEADER + usize::from(size), 0);
+    frame.extend([IPV4].into_iter().chain(ip).chain(ADDRESSES).chain(udp).flat_map(u16::to_be_bytes));
+    frame.resize(ETHERNET_HEADER + usize::from(size), FILLER);
     frame
+}
+
+/// The Internet checksum (RFC 1071) of words with this sum.
+fn checksum(sum: u32) -> u16 {
+    let fold = |sum: u32| (sum & 0xffff) + (sum >> 16);
+    !(fold(fold(sum)) as u16)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// With a wrong checksum, all frames of that size would count as lost.
+    #[test]
+    fn frames_of_even_and_odd_sizes_have_valid_checksums() {
+        let remainder = |bytes: &[u8]| {
+            let words =
+                bytes.chunks(2).map(|it| u64::from(it[0]) * 256 + it.get(1).map_or(0, |low| u64::from(*low)));
+            words.sum::<u64>() % 0xffff
+        };
+        for size in [46, 47, 1446, 8951, 64_000] {
+            let frame = frame(Label(7), size, DYNAMIC_PORTS | size);
+            let (ip, udp) = frame[ETHERNET_HEADER..].split_at(IP_HEADER.into());
+            let pseudo_header = [&ip[12..], &[0, ip[9]], &udp[4..6]].concat();
+            assert_eq!([remainder(ip), remainder(&[&pseudo_header, udp].concat())], [0, 0], "{size}");
+            assert_ne!(udp[6..8], [0, 0]);
+        }
+    }
 }

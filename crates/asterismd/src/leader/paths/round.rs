@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, time::Duration};
 use asterism_model::HostId;
 use asterism_planner::{
     paths::{Direction, Round, Test},
-    timing::{COUNTING, EARLY_COUNTING},
+    timing::{COUNTING, EARLY_COUNTING, LATE_COUNTING},
 };
 use futures::future::join_all;
 use tokio::time::sleep;
@@ -54,7 +54,7 @@ pub async fn run(
         counts.retain(|host, _| !incomplete.contains_key(host));
         counts.extend(ask_all(switches, incomplete, |switch, ()| switch.count()).await);
         let short = directions.iter().filter(|(test, direction)| {
-            let all = test.volleys.iter().map(|volley| direction.sent(volley));
+            let all = test.counters(direction).into_iter().map(|it| it.copies);
             arrived(&counts, test, direction).is_some_and(|frames| !all.eq(frames))
         });
         incomplete = short.map(|(_, direction)| (direction.to.host, ())).collect();
@@ -71,10 +71,12 @@ pub async fn run(
 
 /// A receiver that lacks frames is asked again, since a busy switch may need longer to count.
 fn pauses_before_counts(round: &Round) -> Vec<Duration> {
-    match round.is_awaited {
+    let mut pauses = match round.is_awaited {
         true => vec![EARLY_COUNTING, COUNTING.saturating_sub(EARLY_COUNTING), COUNTING],
         false => vec![COUNTING, COUNTING],
-    }
+    };
+    pauses.extend(round.is_patient.then(|| LATE_COUNTING.saturating_sub(COUNTING * 2)));
+    pauses
 }
 
 /// Asks all hosts at once, and returns the answers that came.

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use anyhow::Result;
 use asterism_deadline::timeout;
 use asterism_model::HostId;
-use asterism_openflow::Request;
+use asterism_openflow::{Request, SwitchError};
 use asterism_planner::{Event, paths::PathNews, timing::TEST_SLOT};
 use tokio::{
     sync::{mpsc, oneshot},
@@ -13,7 +13,7 @@ use tokio::{
 };
 use tracing::debug;
 
-use super::packets::{Label, Packet};
+use super::packets::{Label, Packet, damage_flow, has_damage_flow, intact_frames};
 use crate::leader::openflow::Connection;
 
 /// How long a round waits for one step of one switch.
@@ -45,7 +45,7 @@ impl Switch {
         (Self { calls, jobs }, run(host, inbox, called, ordered))
     }
 
-    /// Begins a round in which it receives these volleys.
+    /// Begins a round in which it receives frames with these labels.
     pub async fn expect(&self, labels: Vec<Label>) -> Option<()> {
         self.ask(|done| Job::Expect(labels, done)).await
     }
@@ -54,8 +54,8 @@ impl Switch {
         self.ask(|done| Job::Send(bursts, done)).await
     }
 
-    /// The frames of each expected volley since its previous round. Those that were counted late then are
-    /// a surplus now.
+    /// The intact frames of each expected label since its previous round. Those that were counted late
+    /// then are a surplus now.
     pub async fn count(&self) -> Option<Arrived> {
         self.ask(Job::Count).await
     }
@@ -74,11 +74,17 @@ async fn run(
     mut calls: mpsc::Receiver<Connection>,
     mut jobs: mpsc::Receiver<Job>,
 ) {
-    let mut call = calls.recv().await;
+    let (mut call, mut checks) = (calls.recv().await, true);
     while let Some(connection) = call.take() {
         // The receiving loop may have ended already.
         let _ = inbox.send(Event::Paths(PathNews::Called(host))).await;
-        let session = Session { connection, counted: BTreeMap::new(), expected: BTreeMap::new() };
+        let session = Session {
+            connection,
+            counted: BTreeMap::new(),
+            expected: BTreeMap::new(),
+            is_edited: false,
+            checks: &mut checks,
+        };
         tokio::select! {
             newer = calls.recv() => call = newer,
             Err(error) = session.serve(&mut jobs) => debug!(%host, %error, "connection for test packets ended"),
@@ -90,15 +96,20 @@ async fn run(
     }
 }
 
-struct Session {
+struct Session<'a> {
     connection: Connection,
     /// The flows of this connection, with their counters at the end of their last round.
     counted: BTreeMap<Label, u64>,
     /// Those of this round, with their counters before it.
     expected: BTreeMap<Label, u64>,
+    /// Whether other software has removed a flow.
+    is_edited: bool,
+    /// Whether the flows look for damaged frames. A datapath without connection tracking refuses such flows.
+    /// Its next connection then only counts.
+    checks: &'a mut bool,
 }
 
-impl Session {
+impl Session<'_> {
     async fn serve(mut self, jobs: &mut mpsc::Receiver<Job>) -> Result<()> {
         loop {
             self.connection.attend().await?;
@@ -116,16 +127,18 @@ impl Session {
     }
 
     async fn expect(&mut self, labels: Vec<Label>) -> Result<()> {
-        if self.counted.len() > MOST_FLOWS {
+        if std::mem::take(&mut self.is_edited) || self.counted.len() > MOST_FLOWS {
             self.counted.clear();
         }
-        let missing =
-            Vec::from_iter(labels.iter().filter(|it| !self.counted.contains_key(it)).map(|it| it.flow()));
+        let missing = labels.iter().filter(|it| !self.counted.contains_key(it));
+        let mut missing = Vec::from_iter(missing.map(|it| it.flow(*self.checks)));
         if !missing.is_empty() {
             let clearing = self.counted.is_empty().then_some(Request::DeleteAll);
-            self.connection
-                .prepare(clearing.into_iter().chain(missing.iter().map(Request::Add)).collect())
-                .await?;
+            missing.extend((clearing.is_some() && *self.checks).then(damage_flow));
+            let changes = clearing.into_iter().chain(missing.iter().map(Request::Add)).collect();
+            let prepared = self.connection.prepare(changes).await;
+            *self.checks &= !prepared.as_ref().is_err_and(|error| error.is::<SwitchError>());
+            prepared?;
             self.connection.commit().await?;
         }
         self.expected =
@@ -147,13 +160,12 @@ impl Session {
         Ok(())
     }
 
-    /// A flow that other software has removed has no count, and returns with the next round.
+    /// A flow that other software has removed has no count. The next round writes all flows again.
     async fn count(&mut self) -> Result<Arrived> {
         let flows = self.connection.dump().await?;
-        let shown = BTreeMap::from_iter(
-            flows.iter().filter_map(|flow| Some((Label::counted_by(flow)?, flow.packets))),
-        );
-        self.counted.retain(|label, _| shown.contains_key(label));
+        let shown = intact_frames(&flows);
+        self.is_edited |= self.counted.keys().any(|label| !shown.contains_key(label))
+            || *self.checks && !self.counted.is_empty() && !has_damage_flow(&flows);
         let arrived = self.expected.iter().filter_map(|(label, before)| {
             let total = *shown.get(label)?;
             self.counted.insert(*label, total);

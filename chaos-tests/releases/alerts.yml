@@ -30,6 +30,22 @@ tests:
         eval_time: 4m
         exp_samples: [{ labels: '{alertname="AsterismQuorumCritical"}', value: 1 }]
       - { expr: *firing, eval_time: 8m, exp_samples: [] }
+  - name: one disk of three hangs, and then a second
+    interval: 1m
+    input_series:
+      - { series: 'asterism_raft_voters{job="asterism",instance="1"}', values: 3x5 }
+      - { series: 'asterism_raft_role{job="asterism",instance="1",role="learner"}', values: 0x5 }
+      - { series: 'asterism_raft_role{job="asterism",instance="2",role="learner"}', values: 0x5 }
+      - { series: 'asterism_raft_role{job="asterism",instance="3",role="learner"}', values: 0x5 }
+      - { series: 'asterism_disk_hangs{job="asterism",instance="1"}', values: 1x5 }
+      - { series: 'asterism_disk_hangs{job="asterism",instance="2"}', values: 0x2 1x2 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m, exp_samples: [{ labels: '{alertname="AsterismDiskHangs"}', value: 1 }] }
+      - expr: *firing
+        eval_time: 4m
+        exp_samples:
+          - { labels: '{alertname="AsterismDiskHangs"}', value: 2 }
+          - { labels: '{alertname="AsterismCannotStore"}', value: 1 }
   - name: the first fenced write, and an orphaned tunnel
     interval: 1m
     input_series:

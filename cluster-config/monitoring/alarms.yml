@@ -19,3 +19,13 @@ groups:
         annotations:
           summary: "No controller leads: changes and repairs are impossible; networks keep working"
           action: "OPERATIONS: `no quorum`, or no leader"
+      - alert: AsterismCannotStore
+        # Disks hang, and the other voters are no majority. A leader may still be active.
+        expr: >-
+          sum by (job) (asterism_raft_role{role="learner"} == bool 0 unless on (job, instance) asterism_disk_hangs == 1
+          or on (job, instance) asterism_disk_hangs * 0) <= floor(max by (job) (asterism_raft_voters) / 2)
+          and on (job) max by (job) (asterism_disk_hangs) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "No change can be stored, because disks of controllers hang; networks keep working"
+          action: "OPERATIONS: A controller's disk hangs"

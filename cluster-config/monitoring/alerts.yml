@@ -27,7 +27,8 @@ groups:
           action: "OPERATIONS: `no quorum`, or no leader"
       - alert: AsterismQuorumCritical
         expr: >-
-          count by (job) (asterism_raft_leader > 0 unless on (job, instance) asterism_raft_role{role="learner"} == 1)
+          count by (job) (asterism_raft_leader > 0 unless on (job, instance) asterism_raft_role{role="learner"} == 1
+          unless on (job, instance) asterism_disk_hangs == 1)
           <= floor(max by (job) (asterism_raft_voters > 2) / 2) + 1
         for: 2m
         labels: { severity: warning }
@@ -66,6 +67,22 @@ groups:
         annotations:
           summary: "One in a hundred syncs of {{ $labels.instance }} takes longer than 100 ms"
           action: "Give data_dir a disk of its own, or a faster one"
+      - alert: AsterismDiskHangs
+        expr: asterism_disk_hangs == 1
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} hangs, so that controller does not count for the quorum"
+          action: "OPERATIONS: A controller's disk hangs"
+      - alert: AsterismCannotStore
+        # Disks hang, and the other voters are no majority. A leader may still be active.
+        expr: >-
+          sum by (job) (asterism_raft_role{role="learner"} == bool 0 unless on (job, instance) asterism_disk_hangs == 1
+          or on (job, instance) asterism_disk_hangs * 0) <= floor(max by (job) (asterism_raft_voters) / 2)
+          and on (job) max by (job) (asterism_disk_hangs) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "No change can be stored, because disks of controllers hang; networks keep working"
+          action: "OPERATIONS: A controller's disk hangs"
       - alert: AsterismDiskLow
         expr: asterism_disk_free_bytes < asterism_disk_free_min_bytes
         labels: { severity: critical }

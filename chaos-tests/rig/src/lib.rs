@@ -8,6 +8,7 @@
 
 pub mod certificates;
 mod cluster;
+mod hanging_disk;
 pub mod pool;
 pub mod ports;
 mod queries;

@@ -23,6 +23,7 @@ mod contexts;
 mod firewall_commands;
 mod firewall_pools;
 mod health;
+mod hung_disk;
 mod joining;
 mod named_context;
 mod networks;

@@ -64,10 +64,11 @@ export function poolState(pool, hosts) {
   return stateOf(alarms, silent > 0 && `${counted(silent, "host")} not answering`);
 }
 
-export function replicaState({ node, status, refused, is_drained }) {
+export function replicaState({ node, status, refused, hung_disk, is_drained }) {
   const alarms = alarmsOf("controller", node);
   if (!status) return stateOf(alarms, "not answering");
   if (refused) return stateOf(alarms, "refused");
+  if (hung_disk) return stateOf(alarms, "disk hangs");
   if (is_drained) return stateOf(alarms, "drained");
   return stateOf(alarms, status.leader === null && status.role, status.role);
 }

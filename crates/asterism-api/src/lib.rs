@@ -36,6 +36,23 @@ pub mod v1 {
             let Some(replica::Status::Reachable(status)) = &self.status else { return None };
             Some(status)
         }
+
+        /// Its `data_dir`, if it reports that the disk there hangs.
+        pub fn hung_disk(&self) -> Option<&str> {
+            self.reachable()?.hung_disk()
+        }
+
+        /// Whether it counts for a majority: it answers, is accepted, and can store.
+        pub fn takes_part(&self) -> bool {
+            self.reachable().is_some() && self.refused.is_empty() && self.hung_disk().is_none()
+        }
+    }
+
+    impl ReplicaStatus {
+        /// Its `data_dir`, if the disk there hangs.
+        pub fn hung_disk(&self) -> Option<&str> {
+            Some(self.vitals.as_ref()?.hung_disk.as_str()).filter(|dir| !dir.is_empty())
+        }
     }
 
     impl std::fmt::Debug for Secret {

@@ -140,6 +140,17 @@ pub enum TransferError {
     Stopped(#[from] FatalError),
 }
 
+impl TransferError {
+    /// The refusal of a target whose disk hangs.
+    pub fn disk_hangs(node: NodeId) -> Self {
+        Self::Target {
+            node,
+            problem: "its disk hangs".to_owned(),
+            expected: "a voter that can store".to_owned(),
+        }
+    }
+}
+
 /// Why a membership change failed.
 #[derive(Debug, thiserror::Error)]
 pub enum MembershipError {

@@ -166,7 +166,8 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
     };
     tasks.spawn("certificates", reloader.run(stopped.clone()));
     let (compared, _) = watch::channel(Compared::default());
-    let vitals = Vitals::new(&config, watch_credentials.clone(), watch_kept);
+    let vitals = Vitals::new(&config, watch_credentials.clone(), watch_kept)
+        .context("starting the thread for the disk space")?;
     let checks = LeaderThreads::single("reach").context("starting the thread for checks of hosts")?;
     let checker = reach::Checker {
         node: config.node,

@@ -33,7 +33,8 @@ pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
         let about = Object::Controller(replica.node);
         found.extend(overload(&about, vitals));
         found.extend(disk(&about, vitals));
-        found.extend(backups(&about, vitals));
+        let cause = status.hung_disk().map(|_| about.alarm_id(Kind::DiskHangs));
+        found.extend(backups(&about, vitals).map(|symptom| Symptom { cause, ..symptom }));
         found.extend(clocks.examine(&about, replica));
         found.extend(vitals.certificates.iter().filter_map(|it| certificate(&about, vitals.now_ms, it)));
         found.extend(credential_files(&about, status));

@@ -54,8 +54,11 @@ pub fn examine(facts: &Facts) -> Vec<Symptom> {
     found
 }
 
-/// `1 of 3 voters answers`, `2 of 3 voters answer`
-fn voters_text(count: usize, of: usize) -> String {
-    let verb = if count == 1 { "answers" } else { "answer" };
-    format!("{count} of {of} voters {verb}")
+/// `1 of 3 voters answers`, `2 of 3 voters work (the disk of controller 1 hangs)`
+fn voters_text(count: usize, of: usize, hung_disks: Option<&str>) -> String {
+    let ending = if count == 1 { "s" } else { "" };
+    match hung_disks {
+        None => format!("{count} of {of} voters answer{ending}"),
+        Some(disks) => format!("{count} of {of} voters work{ending} ({disks})"),
+    }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_api::v1::{self, replica::Status};
 
-use asterism_model::apply::timeline::EPOCHS_PER_TIMELINE;
+use asterism_model::{apply::timeline::EPOCHS_PER_TIMELINE, problem::hung_disks};
 
 use super::{Check, Harm, Kind, Object, Symptom, maintenance, voters_text};
 use crate::view::upgrade::level;
@@ -15,6 +15,8 @@ const LAG: u64 = 1000;
 /// A minority can't tell a cut from the failure of the others.
 const CUT_OFF: &str = "behind a cut they may be working, and a recovery here would make two clusters that \
     rewrite the same hosts and never merge";
+
+const HUNG_DISK: &str = "repair the storage of that machine; OPERATIONS: A controller's disk hangs";
 
 pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     let mut found = quorum(cluster);
@@ -27,12 +29,8 @@ fn count_voters(cluster: &v1::ClusterStatus, fulfils: fn(&v1::Replica) -> bool) 
     cluster.replicas.iter().filter(|replica| replica.is_voter && fulfils(replica)).count()
 }
 
-fn takes_part(replica: &v1::Replica) -> bool {
-    replica.reachable().is_some() && replica.refused.is_empty()
-}
-
 pub(super) fn has_quorum(cluster: &v1::ClusterStatus) -> bool {
-    count_voters(cluster, takes_part) > count_voters(cluster, |_| true) / 2
+    count_voters(cluster, v1::Replica::takes_part) > count_voters(cluster, |_| true) / 2
 }
 
 /// What stops one controller only takes redundancy. It stops the cluster if no majority is left without
@@ -40,7 +38,7 @@ pub(super) fn has_quorum(cluster: &v1::ClusterStatus) -> bool {
 pub(super) fn judge_standstill(cluster: &v1::ClusterStatus, found: &mut [Symptom]) {
     let is_stopping =
         |node| found.iter().any(|it| it.stops_controller && it.object == Object::Controller(node));
-    let sound = cluster.replicas.iter().filter(|it| it.is_voter && takes_part(it) && !is_stopping(it.node));
+    let sound = cluster.replicas.iter().filter(|it| it.is_voter && it.takes_part() && !is_stopping(it.node));
     if sound.count() <= count_voters(cluster, |_| true) / 2 {
         found
             .iter_mut()
@@ -70,15 +68,19 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
                 .remedy("`asterctl cluster init`, once"),
         ];
     }
-    let (all, left) = (count_voters(cluster, |_| true), count_voters(cluster, takes_part));
+    let (all, left) = (count_voters(cluster, |_| true), count_voters(cluster, v1::Replica::takes_part));
     let majority = all / 2 + 1;
+    let hung = cluster.replicas.iter().filter(|it| it.is_voter && it.hung_disk().is_some());
+    let hung = Vec::from_iter(hung.map(|replica| replica.node));
+    let voters = voters_text(left, all, hung_disks(hung.iter().copied()).as_deref());
     let mut found = Vec::new();
     if left < majority {
         let what = format!(
-            "no quorum: {}, and {majority} are needed; nothing can be changed, networks keep working",
-            voters_text(left, all)
+            "no quorum: {voters}, and {majority} are needed; nothing can be changed, networks keep working"
         );
-        let remedy = if count_voters(cluster, |replica| replica.refused.is_empty()) >= majority {
+        let remedy = if left + hung.len() >= majority {
+            HUNG_DISK.to_owned()
+        } else if count_voters(cluster, |replica| replica.refused.is_empty()) >= majority {
             format!(
                 "start the controllers that don't answer, or repair the network to them; {CUT_OFF}; only if they are \
                 lost for good, {}",
@@ -89,7 +91,7 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
         };
         found.push(Symptom::new(Kind::NoQuorum, Object::Cluster, Harm::Standstill, what).remedy(remedy));
     } else if cluster.leader.is_none() {
-        let what = format!("no controller leads, although {}", voters_text(left, all));
+        let what = format!("no controller leads, although {voters}");
         let check =
             "check again in a few seconds; then check the controllers' logs and the network between them";
         let remedy = if left == all {
@@ -99,11 +101,13 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
         };
         found.push(Symptom::new(Kind::NoLeader, Object::Cluster, Harm::Standstill, what).remedy(remedy));
     } else if left < all && left == majority {
-        let what = format!("{}: one more failure loses the quorum", voters_text(left, all));
-        found.push(
-            Symptom::new(Kind::QuorumAtRisk, Object::Cluster, Harm::Risk, what)
-                .remedy("restart the controllers that don't answer"),
-        );
+        let what = format!("{voters}: one more failure loses the quorum");
+        let cause = hung.first().filter(|_| left + hung.len() == all);
+        found.push(Symptom {
+            cause: cause.map(|node| Object::Controller(*node).alarm_id(Kind::DiskHangs)),
+            ..Symptom::new(Kind::QuorumAtRisk, Object::Cluster, Harm::Risk, what)
+                .remedy("restart the controllers that don't answer")
+        });
     } else if all % 2 == 0 {
         let tolerated = (all - 1) / 2;
         let what = format!("{all} voters tolerate no more failures than {}: {tolerated}", all - 1);
@@ -126,6 +130,12 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
                 stops_controller: true,
                 ..symptom.remedy("OPERATIONS: A controller lost data")
             });
+        }
+        if let Some(dir) = replica.hung_disk() {
+            let what = format!("can store no change: its disk hangs ({dir})");
+            let symptom = Symptom::new(Kind::DiskHangs, about, Harm::Risk, what);
+            found.push(Symptom { stops_controller: true, ..symptom.remedy(HUNG_DISK) });
+            continue;
         }
         match &replica.status {
             Some(Status::Unreachable(why)) => found.push(

@@ -156,6 +156,7 @@ impl Symptom {
     pub(crate) fn concerns(&self, check: Check) -> bool {
         self.check == check
             || self.effects.keys().any(|kind| kind.check() == check)
+            || (check == Check::Disk && self.alarm == Kind::DiskHangs)
             || (check == Check::Networks && self.alarm == Kind::PoolUnreachable)
     }
 

@@ -1,6 +1,7 @@
 //! The views of the cluster and its replicas.
 
 use asterism_api::v1;
+use asterism_model::problem::hung_disks;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -21,18 +22,17 @@ pub struct ReplicaView {
     pub error: Option<String>,
     /// Why the other replicas refuse this one, which may still be reachable.
     pub refused: Option<String>,
-}
-
-impl ReplicaView {
-    fn takes_part(&self) -> bool {
-        self.status.is_some() && self.refused.is_none()
-    }
+    /// Its `data_dir`, while the disk there hangs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hung_disk: Option<String>,
+    #[serde(skip)]
+    takes_part: bool,
 }
 
 /// The number of voters that take part, and the number of all voters.
 fn voters(replicas: &[ReplicaView]) -> (usize, usize) {
     let voters = || replicas.iter().filter(|replica| replica.is_voter);
-    (voters().filter(|voter| voter.takes_part()).count(), voters().count())
+    (voters().filter(|voter| voter.takes_part).count(), voters().count())
 }
 
 impl ClusterView {
@@ -48,7 +48,11 @@ impl ClusterView {
     /// `2 of 3 voters answer`
     pub fn voters_text(&self) -> String {
         let (answering, voters) = voters(&self.replicas);
-        format!("{answering} of {voters} voters answer")
+        let hung = self.replicas.iter().filter(|it| it.is_voter && it.hung_disk.is_some());
+        match hung_disks(hung.map(|replica| replica.node)) {
+            None => format!("{answering} of {voters} voters answer"),
+            Some(disks) => format!("{answering} of {voters} voters work ({disks})"),
+        }
     }
 
     /// A one-line summary of the cluster.
@@ -62,6 +66,7 @@ impl ClusterView {
 
 impl From<v1::Replica> for ReplicaView {
     fn from(replica: v1::Replica) -> Self {
+        let (takes_part, hung_disk) = (replica.takes_part(), replica.hung_disk().map(str::to_owned));
         let (status, error) = match replica.status {
             Some(v1::replica::Status::Reachable(status)) => (Some(ReplicaStatusView::from(status)), None),
             Some(v1::replica::Status::Unreachable(error)) => (None, Some(error)),
@@ -69,7 +74,7 @@ impl From<v1::Replica> for ReplicaView {
         };
         let v1::Replica { node, address, is_voter, is_drained, refused, .. } = replica;
         let refused = (!refused.is_empty()).then_some(refused);
-        Self { node, address, is_voter, is_drained, status, error, refused }
+        Self { node, address, is_voter, is_drained, status, error, refused, hung_disk, takes_part }
     }
 }
 
@@ -198,6 +203,9 @@ impl View for ClusterView {
             }
             if let Some(refused) = &replica.refused {
                 text.push_str(&format!("controller {} is refused by the others: {refused}\n", replica.node));
+            }
+            if let Some(dir) = &replica.hung_disk {
+                text.push_str(&format!("controller {}: its disk hangs ({dir})\n", replica.node));
             }
             for alarm in replica.status.iter().flat_map(|status| &status.certificate_alarms) {
                 text.push_str(&format!("controller {}: {alarm}\n", replica.node));

@@ -70,9 +70,11 @@ impl MemberView {
 
     fn member(replica: &v1::Replica) -> Self {
         let (state, lag, note) = match &replica.status {
-            Some(v1::replica::Status::Reachable(status)) => {
-                (word!(Role, "ROLE_", status.role), status.lag, None)
-            }
+            Some(v1::replica::Status::Reachable(status)) => (
+                word!(Role, "ROLE_", status.role),
+                status.lag,
+                status.hung_disk().map(|_| "its disk hangs".to_owned()),
+            ),
             Some(v1::replica::Status::Unreachable(why)) => {
                 ("unreachable".to_owned(), None, Some(why.clone()))
             }

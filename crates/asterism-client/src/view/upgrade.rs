@@ -40,7 +40,9 @@ impl From<v1::ClusterStatus> for UpgradeView {
         let newest = known.max().unwrap_or_default().max(FeatureLevel::HIGHEST.number());
         let opened = FEATURES.iter().filter(|feature| feature.level.number() > feature_level);
         let waits_for = if newest > feature_level {
-            replicas.iter().filter_map(|replica| replica.lacks(newest)).collect()
+            let hung = status.replicas.iter().filter(|replica| replica.hung_disk().is_some());
+            let hung = hung.map(|replica| format!("the disk of controller {}, which hangs", replica.node));
+            replicas.iter().filter_map(|replica| replica.lacks(newest)).chain(hung).collect()
         } else {
             Vec::new()
         };

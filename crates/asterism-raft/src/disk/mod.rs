@@ -61,6 +61,8 @@ pub enum Slot {
     Refusal,
     /// The greatest entry that this node is known to have sent as a leader, if it was missing at a start.
     Awaited,
+    /// Never read. An idle replica writes it to test the disk, since a sync without data may not reach it.
+    Probe,
 }
 
 /// Changes that take effect together: first the removal, then the records and values.

@@ -133,6 +133,7 @@ fn value_key(slot: Slot) -> [u8; 2] {
         Slot::Truncated => b't',
         Slot::Refusal => b'x',
         Slot::Awaited => b'w',
+        Slot::Probe => b'h',
     };
     [VALUE, name]
 }

@@ -16,6 +16,7 @@ use std::{
 
 use prometheus_client::metrics::histogram::Histogram;
 
+use super::hang::HangWatch;
 use crate::{
     blocking::{Blocking, SyncQueue},
     disk::LogDisk,
@@ -29,6 +30,7 @@ pub type Completion = Box<dyn FnOnce(io::Result<()>) + Send>;
 pub struct Flusher {
     state: Mutex<State>,
     sync: Histogram,
+    pub hang: Arc<HangWatch>,
 }
 
 enum State {
@@ -43,14 +45,15 @@ struct Worker {
     disk: Arc<dyn LogDisk>,
     failure: Failure,
     sync: Histogram,
+    hang: Arc<HangWatch>,
 }
 
 impl Flusher {
     /// # Errors
     /// The thread can't be started.
     pub fn new(blocking: Blocking, disk: Arc<dyn LogDisk>, failure: Failure) -> io::Result<Self> {
-        let sync = meters::sync_histogram();
-        let worker = Worker { disk, failure: failure.clone(), sync: sync.clone() };
+        let (sync, hang) = (meters::sync_histogram(), Arc::<HangWatch>::default());
+        let worker = Worker { disk, failure: failure.clone(), sync: sync.clone(), hang: hang.clone() };
         let state = match blocking {
             Blocking::Inline => State::Inline(worker),
             Blocking::Queued(queue) => State::Queued(worker, queue),
@@ -61,7 +64,7 @@ impl Flusher {
                 State::Thread { submissions, thread, failure }
             }
         };
-        Ok(Self { state: Mutex::new(state), sync })
+        Ok(Self { state: Mutex::new(state), sync, hang })
     }
 
     /// How long each sync took, in seconds.
@@ -125,6 +128,9 @@ impl Worker {
         let start = Instant::now();
         let result = self.failure.guard("sync the log", || self.disk.sync());
         self.sync.observe(start.elapsed().as_secs_f64());
+        if result.is_ok() {
+            self.hang.record_sync();
+        }
         for done in batch {
             done(result.as_ref().copied().map_err(|error| io::Error::new(error.kind(), error.to_string())));
         }

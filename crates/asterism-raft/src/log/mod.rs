@@ -2,11 +2,13 @@
 //! a power cut, and damage is always detected.
 
 mod flusher;
+mod hang;
 mod pending_values;
 mod raft;
 mod record;
 mod store;
 mod tail;
+mod writer;
 
 pub use record::RecordError;
 pub(crate) use record::encode_value;

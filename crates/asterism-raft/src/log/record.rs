@@ -85,6 +85,7 @@ enum Kind {
     Refusal = 24,
     Awaited = 25,
     StartCount = 26,
+    Probe = 27,
 }
 
 impl From<Slot> for Kind {
@@ -101,6 +102,7 @@ impl From<Slot> for Kind {
             Slot::Refusal => Self::Refusal,
             Slot::Awaited => Self::Awaited,
             Slot::StartCount => Self::StartCount,
+            Slot::Probe => Self::Probe,
         }
     }
 }

@@ -12,9 +12,11 @@ use tokio::{runtime::Handle, sync::oneshot, time::sleep};
 
 use super::{
     flusher::{Completion, Flusher},
+    hang::TICK,
     pending_values::{MAX_DELAY, PendingValues},
     record::{RecordError, decode_entry, decode_value, encode_entry, encode_value},
     tail::Tail,
+    writer::Writer,
 };
 use crate::{
     blocking::Blocking,
@@ -67,6 +69,7 @@ impl LogStore {
     pub fn open(disk: Arc<dyn LogDisk>, blocking: Blocking, failure: Failure) -> io::Result<Self> {
         let bounds = check(disk.as_ref())?;
         let may_wait = matches!(blocking, Blocking::Threads);
+        let disk = if may_wait { Arc::new(Writer::start(disk)?) } else { disk };
         let flusher = Flusher::new(blocking, disk.clone(), failure.clone())?;
         let shared = Shared {
             disk: RwLock::new(Some(disk)),
@@ -90,6 +93,22 @@ impl LogStore {
     /// How long each sync took, in seconds.
     pub fn sync_meter(&self) -> Histogram {
         self.shared.flusher.meter()
+    }
+
+    /// Whether the disk hangs. Always false unless [`Self::watch_disk`] runs.
+    pub fn hangs(&self) -> bool {
+        self.shared.flusher.hang.hangs()
+    }
+
+    /// Keeps [`Self::hangs`] up to date, also while the log is idle. Ends when the log is closed or fails.
+    pub async fn watch_disk(self) {
+        loop {
+            // A sleep makes up for no missed ticks, so the time of a frozen process does not count.
+            sleep(TICK).await;
+            if self.shared.flusher.hang.tick() && self.note_last(Slot::Probe, &()).is_err() {
+                return;
+            }
+        }
     }
 
     pub fn bounds(&self) -> Bounds {
@@ -210,8 +229,8 @@ impl LogStore {
         self.synced().await
     }
 
-    /// Saves a value without waiting for the disk: it survives the end of the process, and a power cut once
-    /// anything later is durable.
+    /// Saves a value without waiting for the disk: it survives the end of the process unless the disk hangs,
+    /// and a power cut once anything later is durable.
     pub fn note<T: Serialize>(&self, slot: Slot, value: &T) -> io::Result<()> {
         let values = vec![(slot, encode_value(slot, value))];
         self.write(format_args!("buffer the {slot:?}"), Batch { values, ..Batch::default() })

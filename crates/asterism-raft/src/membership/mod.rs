@@ -7,7 +7,7 @@
 //! A drained node votes, does not stand for election, and transfers leadership if it has it. If there is no
 //! leader for some seconds, it stands for election after all: the others may lack entries that only it has,
 //! and a cluster without a leader is worse. The same applies to a node whose clock differs too much from the
-//! majority's.
+//! majority's. A node whose disk hangs transfers leadership too, and never stands.
 
 mod renewal;
 mod voters;
@@ -84,6 +84,9 @@ impl<T: Transport, C: Controller> MembershipTask<T, C> {
         if self.participant.local_node.gate.refusal().is_some() {
             return self.give_away("has lost data").await;
         }
+        if self.participant.local_node.log.hangs() {
+            return self.give_away("has a disk that hangs").await;
+        }
         if let Some(error) = self.controller.clock_error() {
             let why = format!("has a clock that is {} off the majority's", Gap(error.unsigned_abs()));
             return self.give_away(&why).await;
@@ -137,6 +140,7 @@ impl<T: Transport, C: Controller> MembershipTask<T, C> {
             return self.controller.propose(MemberChange::Join { node }).await;
         }
         match member.lag {
+            _ if member.disk_hangs => return Err(format!("controller {node}: its disk hangs")),
             Some(lag) if lag <= CAUGHT_UP => {}
             Some(lag) => return Err(format!("controller {node}: it is catching up and lacks {lag} entries")),
             None => return Err(format!("controller {node}: it has not answered yet")),

@@ -3,16 +3,19 @@
 
 use std::collections::BTreeSet;
 
-use asterism_model::NodeId;
+use asterism_model::{NodeId, problem::hung_disks};
 use futures::future::join_all;
 
-use crate::{Participant, Transport};
+use crate::{MemberStatus, Participant, Transport, net::Description};
 
 /// The voters, and which of them answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VoterSet {
     pub voters: BTreeSet<NodeId>,
+    /// Only those that count for a majority.
     pub answering: BTreeSet<NodeId>,
+    /// Those whose disks hang.
+    hung: BTreeSet<NodeId>,
 }
 
 impl VoterSet {
@@ -22,12 +25,41 @@ impl VoterSet {
         let mut members = participant.status().members;
         members.retain(|member| member.voter);
         let voters = members.iter().map(|member| member.peer.node).collect();
-        let asked = members.into_iter().map(|member| async move {
-            let peer = member.peer;
-            let answers = peer.node == participant.node() || participant.takes_part(&peer, deadline).await;
-            answers.then_some(peer.node)
+        let asked = members.into_iter().map(|MemberStatus { peer, disk_hangs, .. }| async move {
+            let description = match peer.node == participant.node() {
+                true => Description { disk_hangs, ..Description::default() },
+                false => participant.transport.describe(&peer, deadline).await.ok()?,
+            };
+            Some((peer.node, description))
         });
-        Self { voters, answering: join_all(asked).await.into_iter().flatten().collect() }
+        let answers = join_all(asked).await;
+        let those = |fits: fn(&Description) -> bool| {
+            answers
+                .iter()
+                .flatten()
+                .filter(|(_, description)| fits(description))
+                .map(|(node, _)| *node)
+                .collect()
+        };
+        Self { voters, answering: those(Description::takes_part), hung: those(|it| it.disk_hangs) }
+    }
+
+    /// Checks that `node` and the `drained` ones can be off together. A node that does not work anyway may
+    /// always be drained.
+    ///
+    /// # Errors
+    /// No majority would work; the message has the numbers.
+    pub fn check_drain(&self, node: NodeId, drained: &BTreeSet<NodeId>) -> Result<(), String> {
+        let left = self.answering.iter().filter(|other| **other != node && !drained.contains(other)).count();
+        let (all, needed) = (self.voters.len(), self.voters.len() / 2 + 1);
+        if left >= needed || !self.answering.contains(&node) {
+            return Ok(());
+        }
+        Err(format!(
+            "the quorum would be lost once controller {node} is off: {left} of {all} voters would work, and \
+            {needed} are needed{}",
+            self.cause()
+        ))
     }
 
     /// The voters after adding one that answers and removing others.
@@ -38,15 +70,24 @@ impl VoterSet {
         let change = |nodes: &BTreeSet<NodeId>| -> BTreeSet<NodeId> {
             nodes.iter().copied().chain(joining).filter(|node| !leaving.contains(node)).collect()
         };
-        let after = Self { voters: change(&self.voters), answering: change(&self.answering) };
+        let after = Self {
+            voters: change(&self.voters),
+            answering: change(&self.answering),
+            hung: &self.hung - leaving,
+        };
         let (all, answer) = (after.voters.len(), after.answering.len());
         let needed = all / 2 + 1;
         if all > 0 && answer >= needed {
             return Ok(after);
         }
         Err(format!(
-            "the quorum would be lost: {all} voters would be left, {answer} of them answer now, and {needed} are needed"
+            "the quorum would be lost: {all} voters would be left, {answer} of them answer now, and {needed} are needed{}",
+            after.cause()
         ))
+    }
+
+    fn cause(&self) -> String {
+        hung_disks(self.hung.iter().map(|node| node.0)).map(|text| format!("; {text}")).unwrap_or_default()
     }
 }
 
@@ -61,7 +102,7 @@ mod tests {
     fn voter_set(voters: u64, silent: &[u64]) -> VoterSet {
         let voters = nodes(1..=voters);
         let answering = voters.iter().copied().filter(|node| !silent.contains(&node.0)).collect();
-        VoterSet { voters, answering }
+        VoterSet { voters, answering, hung: BTreeSet::new() }
     }
 
     #[test]
@@ -86,6 +127,30 @@ mod tests {
                 "{voters} voters, silent {silent:?}, {leaving:?} leave: {after:?}"
             );
         }
+    }
+
+    #[test]
+    fn a_drain_must_leave_a_working_majority() {
+        for (voters, silent, drained, node, is_safe) in [
+            (3, vec![], vec![], 1, true),
+            (3, vec![3], vec![], 1, false),
+            (3, vec![3], vec![], 3, true),
+            (5, vec![5], vec![], 1, true),
+            (5, vec![5], vec![2], 1, false),
+            (5, vec![5], vec![5], 1, true),
+            (5, vec![4, 5], vec![2], 5, true),
+        ] {
+            let checked = voter_set(voters, &silent).check_drain(NodeId(node), &nodes(drained.clone()));
+            assert_eq!(checked.is_ok(), is_safe, "{voters} voters, silent {silent:?}, drained {drained:?}");
+        }
+    }
+
+    #[test]
+    fn a_refusal_names_the_hung_disk() {
+        let set = VoterSet { hung: nodes([3]), ..voter_set(3, &[3]) };
+        let refusals = [set.check_drain(NodeId(2), &nodes([])), set.after(None, &nodes([2])).map(drop)];
+        assert!(refusals.into_iter().all(|it| it.unwrap_err().ends_with("; the disk of controller 3 hangs")));
+        assert!(set.after(Some(NodeId(4)), &nodes([3])).is_ok());
     }
 
     #[test]

@@ -40,6 +40,16 @@ pub struct Description {
     /// The node is part of a working majority, which has continued without changes that the asker has.
     #[serde(default)]
     pub lacks_changes: bool,
+    /// It can store nothing, and takes no part meanwhile.
+    #[serde(default)]
+    pub disk_hangs: bool,
+}
+
+impl Description {
+    /// Whether the node counts for a majority.
+    pub fn takes_part(&self) -> bool {
+        self.refused.is_none() && !self.disk_hangs
+    }
 }
 
 /// What this node finds of a member that may be refused.
@@ -77,6 +87,7 @@ impl LocalNode {
             refused: self.gate.refusal(),
             sent: self.known_peers.sent(asker, is_voter),
             version,
+            disk_hangs: self.log.hangs(),
             lacks_changes: applied >= question.applied
                 && self.leader().is_some()
                 && question.version.is_some_and(lacks),

@@ -268,13 +268,17 @@ impl Transport for Links {
 
     async fn ping(&self, peer: &Peer, deadline: Duration) -> bool {
         let call = async |class| {
-            let Ok(envelope) = self.local_node.write(peer.node, &Question::PROBE) else { return false };
-            let Ok(client) = self.client(peer, class) else { return false };
-            within(deadline, send(client, Method::Describe, envelope, deadline)).await.is_ok()
+            let envelope = self.local_node.write(peer.node, &Question::PROBE).ok()?;
+            let client = self.client(peer, class).ok()?;
+            within(deadline, send(client, Method::Describe, envelope, deadline)).await.ok()
         };
         // Followers have no other use for their connections to each other. An election needs both, and must
         // not wait for handshakes.
-        futures::future::join(call(Class::Log), call(Class::Control)).await.0
+        let (answer, _) = futures::future::join(call(Class::Log), call(Class::Control)).await;
+        let told =
+            answer.as_ref().and_then(|it| self.local_node.open_from_refused(it.get_ref(), peer.node).ok());
+        self.local_node.record_ping(peer.node, told);
+        answer.is_some()
     }
 
     async fn reach_machine(&self, peer: &Peer) {
@@ -404,7 +408,7 @@ fn refused(problem: impl fmt::Display) -> CallError {
 
 impl From<Misdirected> for Status {
     fn from(problem: Misdirected) -> Self {
-        if matches!(problem, Misdirected::Stopped(_)) {
+        if matches!(problem, Misdirected::Stopped(_) | Misdirected::DiskHangs { .. }) {
             return Self::unavailable(problem.to_string());
         }
         let mut status = Self::failed_precondition(problem.to_string());

@@ -14,6 +14,7 @@ use super::{
     Addresses, Appended, Clock, KnownPeers,
     clearance::{Clearance, Gate},
     majority::Majority,
+    pings::Pings,
 };
 use crate::{
     Timeouts, Timing,
@@ -38,6 +39,7 @@ pub struct LocalNode {
     pub gate: Gate,
     pub(crate) timeouts: Timeouts,
     pub(super) majority: Majority,
+    pub(super) pings: Pings,
     pub(crate) machine: StateMachine,
     pub(crate) log: LogStore,
 }
@@ -98,6 +100,8 @@ pub enum Misdirected {
     Suspended { why: String },
     #[error("controller {node} has just started and asks the other controllers first")]
     Starting { node: NodeId },
+    #[error("the disk of controller {node} hangs")]
+    DiskHangs { node: NodeId },
     #[error(
         "controller {node} votes only for controllers that have entry {awaited}, which it sent as leader"
     )]
@@ -134,6 +138,7 @@ impl Misdirected {
             | Self::Incarnation
             | Self::Doubted { .. }
             | Self::Starting { .. }
+            | Self::DiskHangs { .. }
             | Self::Behind { .. }
             | Self::Removed { .. }
             | Self::Body(_)
@@ -161,6 +166,7 @@ impl LocalNode {
         let history = History::begin(log, machine.last_in_snapshot()).await?;
         Ok(Self {
             majority: Majority::new(identity.node, clock.clone(), machine.clone()),
+            pings: Pings::default(),
             timeouts: Timeouts::new(timing, clock.clone()),
             machine: machine.clone(),
             log: log.clone(),
@@ -299,6 +305,7 @@ impl LocalNode {
     /// This node must neither vote nor acknowledge anything.
     pub fn require_clearance(&self) -> Result<(), Misdirected> {
         match self.gate.state() {
+            Clearance::Granted if self.log.hangs() => Err(Misdirected::DiskHangs { node: self.node() }),
             Clearance::Granted => Ok(()),
             Clearance::Pending => Err(Misdirected::Starting { node: self.node() }),
             Clearance::Refused(why) => Err(Misdirected::Suspended { why }),

@@ -16,6 +16,7 @@ mod majority;
 mod merging;
 pub mod past;
 pub mod peer_problems;
+mod pings;
 mod rounds;
 mod service;
 mod succession;

@@ -135,6 +135,7 @@ impl<T: Transport> Participant<T> {
         self.is_election_allowed.load(Ordering::SeqCst)
             && gate.state() == Clearance::Granted
             && gate.is_complete()
+            && !self.local_node.log.hangs()
     }
 
     /// # Errors

@@ -83,9 +83,9 @@ impl<T: Transport> Participant<T> {
         }
     }
 
-    /// Whether the peer answers now, and is not refused.
+    /// Whether the peer answers now, and counts for a majority.
     pub(crate) async fn takes_part(&self, peer: &Peer, deadline: Duration) -> bool {
-        self.transport.describe(peer, deadline).await.is_ok_and(|description| description.refused.is_none())
+        self.transport.describe(peer, deadline).await.is_ok_and(|description| description.takes_part())
     }
 
     /// Asks and judges a node that may be refused.

@@ -17,15 +17,15 @@ pub fn metrics<R: AsyncRuntime>(raft: &openraft::Raft<Types<R>, StateMachine>) -
 
 impl<T: Transport> Participant<T> {
     pub fn status(&self) -> Status {
-        let metrics = metrics(&self.raft);
+        let metrics = self.current_metrics();
         let role = if self.check_running().is_ok() { role(&metrics) } else { Role::Stopped };
         let voters: BTreeSet<u64> = metrics.membership_config.voter_ids().collect();
         let members = metrics.membership_config.nodes();
         let members = members.map(|(node, address)| {
             let address = self.local_node.addresses.current(NodeId(*node), &address.0).into_owned();
-            member(&metrics, Peer { node: NodeId(*node), address }, voters.contains(node))
+            self.member_status(&metrics, Peer { node: NodeId(*node), address }, voters.contains(node))
         });
-        Status {
+        let mut status = Status {
             node: self.node(),
             role,
             term: metrics.current_term,
@@ -38,24 +38,45 @@ impl<T: Transport> Participant<T> {
             members: members.collect(),
             last_contact: super::elections::contact::<T>(&metrics).last.map(|at| at.elapsed()),
             last_quorum_ack: metrics.last_quorum_acked.map(|at| at.elapsed()),
+        };
+        if let Some((_, age)) = self.local_node.told_leader() {
+            status.last_contact = Some(age);
+        } else if role == Role::Leader && self.local_node.log.hangs() && !status.has_working_majority() {
+            // openraft counts the leader itself, although it can store nothing.
+            status.last_contact = None;
         }
+        status
     }
-}
 
-fn member<R: AsyncRuntime>(metrics: &Metrics<R>, peer: Peer, voter: bool) -> MemberStatus {
-    let node = peer.node.0;
-    let replication = metrics.replication.as_ref().and_then(|of| of.get(&node));
-    let matched = replication.map(|matched| matched.map(|id| id.index));
-    // Entries are numbered from 0, so a member that matches none lacks one more than the last number.
-    let next = |index: Option<u64>| index.map_or(0, |index| index + 1);
-    let lag = matched.map(|matched| next(metrics.last_log_index).saturating_sub(next(matched)));
-    let last_answer = metrics.heartbeat.as_ref().and_then(|of| of.get(&node)).copied().flatten();
-    MemberStatus {
-        peer,
-        voter,
-        matched: matched.flatten(),
-        lag,
-        last_heard: last_answer.map(|at| at.elapsed()),
+    /// openraft's report, with the leader that openraft can't follow while this node's disk hangs.
+    pub(crate) fn current_metrics(&self) -> Metrics<T::Runtime> {
+        let mut metrics = metrics(&self.raft);
+        if let Some((leader, _)) = self.local_node.told_leader() {
+            metrics.current_leader = Some(leader.0);
+            (metrics.replication, metrics.heartbeat, metrics.last_quorum_acked) = (None, None, None);
+            if matches!(metrics.state, ServerState::Leader | ServerState::Candidate) {
+                metrics.state = ServerState::Follower;
+            }
+        }
+        metrics
+    }
+
+    fn member_status(&self, metrics: &Metrics<T::Runtime>, peer: Peer, voter: bool) -> MemberStatus {
+        let node = peer.node.0;
+        let replication = metrics.replication.as_ref().and_then(|of| of.get(&node));
+        let matched = replication.map(|matched| matched.map(|id| id.index));
+        // Entries are numbered from 0, so a member that matches none lacks one more than the last number.
+        let next = |index: Option<u64>| index.map_or(0, |index| index + 1);
+        let lag = matched.map(|matched| next(metrics.last_log_index).saturating_sub(next(matched)));
+        let last_answer = metrics.heartbeat.as_ref().and_then(|of| of.get(&node)).copied().flatten();
+        let (last_heard, disk_hangs) =
+            (last_answer.map(|at| at.elapsed()), self.local_node.disk_hangs(peer.node));
+        // A new leader has heard nobody yet. A leader whose disk hangs is not new.
+        let is_silent = last_heard.map_or(metrics.state.is_leader() && self.local_node.log.hangs(), |age| {
+            age > self.timeouts().failover()
+        });
+        let is_working = !disk_hangs && (peer.node == self.node() || !is_silent);
+        MemberStatus { peer, voter, matched: matched.flatten(), lag, last_heard, disk_hangs, is_working }
     }
 }
 

@@ -136,11 +136,11 @@ impl Replica {
         let service = PeerService::new(participant.clone(), reads.clone(), succession.clone());
         let batches = Batches::start(raft.clone(), &failure, MAX_PROPOSALS);
         let depositions = Arc::<Depositions>::default();
-        let (leadership, watcher) =
-            watch::spawn(&raft, failure.clone(), participant.closing.clone(), depositions.clone());
+        let (leadership, watcher) = watch::spawn(participant.clone(), depositions.clone());
         tracing::info!(node = %config.node, cluster = %config.cluster, dir = %config.data_dir.display(), "replica started");
         let tasks = vec![
             watcher,
+            failure.spawn(log.clone().watch_disk()),
             failure.spawn(addresses::search(participant.clone())),
             failure.spawn(succession.watch()),
             failure.spawn(participant.clone().time_elections()),
@@ -191,10 +191,16 @@ impl Replica {
         self.participant().status()
     }
 
-    /// Whether openraft's own task takes a question within `deadline`: it is alive, quorum or not.
+    /// Whether openraft's own task takes a question within `deadline`: it is alive, quorum or not. A task that
+    /// waits for a hung disk is alive too, since a restart would only silence the replica.
     pub async fn is_alive(&self, deadline: Duration) -> bool {
         let asked = self.inner.raft.with_raft_state(|_| ());
-        matches!(timeout(deadline, asked).await, Ok(Ok(())))
+        matches!(timeout(deadline, asked).await, Ok(Ok(()))) || self.disk_hangs()
+    }
+
+    /// Whether no sync of the log has succeeded for ten seconds. The replica takes no part until one does.
+    pub fn disk_hangs(&self) -> bool {
+        self.inner.log.hangs()
     }
 
     /// Why this node takes no part, if its data directory is refused.

@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use asterism_model::{NetworkState, NodeId, Reply};
+use asterism_model::{NetworkState, NodeId, Reply, problem::hung_disks};
 
 /// A replica and its address.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -77,13 +77,24 @@ pub struct Status {
     pub members: Vec<MemberStatus>,
     /// On the leader: the age of the last heartbeat that a majority answered.
     pub last_quorum_ack: Option<Duration>,
-    /// The age of the last message from a leader; on the leader, of the last answer from a majority.
+    /// The age of the last message from a leader; on the leader, of the last answer from a majority
+    /// that can store.
     pub last_contact: Option<Duration>,
 }
 
 impl Status {
     pub fn member(&self, node: NodeId) -> Option<&MemberStatus> {
         self.members.iter().find(|member| member.peer.node == node)
+    }
+
+    /// Names the voters whose disks hang, if there are any.
+    pub fn hung_disks(&self) -> Option<String> {
+        hung_disks(self.members.iter().filter(|it| it.voter && it.disk_hangs).map(|it| it.peer.node.0))
+    }
+
+    pub(crate) fn has_working_majority(&self) -> bool {
+        let voters = self.members.iter().filter(|member| member.voter);
+        voters.clone().filter(|member| member.is_working).count() > voters.count() / 2
     }
 }
 
@@ -98,4 +109,8 @@ pub struct MemberStatus {
     pub lag: Option<u64>,
     /// On the leader: the age of the last message that it answered.
     pub last_heard: Option<Duration>,
+    /// Of another member: by its answer to the last ping.
+    pub disk_hangs: bool,
+    /// It can store, and has not been silent to this leader for longer than an election takes.
+    pub is_working: bool,
 }

@@ -56,6 +56,10 @@ impl Replica {
                 return Err(TransferError::NotLeader { leader: status.leader });
             }
             let candidates = self.candidates(&status, to)?;
+            // This node could not store its vote, so nobody would be elected.
+            if self.disk_hangs() && !status.has_working_majority() {
+                return Err(TransferError::NoTarget);
+            }
             for ready in candidates.iter().filter(|member| member.lag == Some(0)) {
                 if self.follows(&ready.peer).await {
                     return Ok(ready.peer.node);
@@ -109,10 +113,13 @@ impl Replica {
             let (problem, expected) = ("it is drained".to_owned(), "a voter that is not drained".to_owned());
             return Err(TransferError::Target { node, problem, expected });
         }
+        if let Some(node) = to.filter(|node| status.member(*node).is_some_and(|member| member.disk_hangs)) {
+            return Err(TransferError::disk_hangs(node));
+        }
         let alive = self.inner.config.timing.election_min + self.timeouts().margin();
         let answers = |member: &&MemberStatus| member.last_heard.is_some_and(|age| age < alive);
         let wanted = |member: &&MemberStatus| to.is_none_or(|node| node == member.peer.node);
-        let may_lead = |member: &&MemberStatus| !drained.contains(&member.peer.node);
+        let may_lead = |member: &&MemberStatus| !drained.contains(&member.peer.node) && !member.disk_hangs;
         Ok(others.filter(may_lead).filter(wanted).filter(answers).cloned().collect())
     }
 }

@@ -1,41 +1,46 @@
 //! Monitors openraft: reports the leader, records a failure if openraft stops, and stops it if the disk
 //! fails.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
 };
 
 use asterism_model::chain;
 use openraft::async_runtime::watch::WatchReceiver as _;
-use tokio::{sync::watch, task::JoinHandle};
+use tokio::{
+    sync::watch,
+    task::JoinHandle,
+    time::{MissedTickBehavior, interval},
+};
 
-use super::{Depositions, Leadership, Raft, Role, leader, metrics, role};
-use crate::{failure::Failure, types::TokioTypes};
+use super::{Depositions, Leadership, Role, leader, role};
+use crate::{Participant, net::Links, types::TokioTypes};
 
 type Metrics = openraft::RaftMetrics<TokioTypes>;
 
+/// openraft reports nothing while it waits for a hung disk, so the leader is also read at this pace.
+const PACE: Duration = Duration::from_millis(500);
+
 /// Starts the watching task.
 pub fn spawn(
-    raft: &Raft,
-    failure: Failure,
-    closing: Arc<AtomicBool>,
+    participant: Arc<Participant<Links>>,
     depositions: Arc<Depositions>,
 ) -> (watch::Receiver<Leadership>, JoinHandle<()>) {
-    let (sender, receiver) = watch::channel(leadership(&metrics(raft)));
-    (receiver, failure.spawn(run(raft.clone(), failure.clone(), closing, depositions, sender)))
+    let (sender, receiver) = watch::channel(leadership(&participant.current_metrics()));
+    (receiver, participant.failure.spawn(run(participant.clone(), depositions, sender)))
 }
 
 async fn run(
-    raft: Raft,
-    failure: Failure,
-    closing: Arc<AtomicBool>,
+    participant: Arc<Participant<Links>>,
     depositions: Arc<Depositions>,
     sender: watch::Sender<Leadership>,
 ) {
-    let mut changes = raft.metrics();
+    let Participant { raft, failure, closing, .. } = &*participant;
+    let (mut changes, mut ticks) = (raft.metrics(), interval(PACE));
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        let now = metrics(&raft);
+        let now = participant.current_metrics();
         publish(&sender, &now, &depositions);
         // A disk failure is already recorded, and takes precedence.
         if let Err(fatal) = &now.running_state {
@@ -45,6 +50,7 @@ async fn run(
             return;
         }
         tokio::select! {
+            _ = ticks.tick() => {}
             changed = changes.changed() => if changed.is_err() {
                 // openraft reports every end except a panic, after which the sender is gone although its last
                 // report was good.
@@ -101,8 +107,6 @@ fn leadership(metrics: &Metrics) -> Leadership {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use asterism_model::NodeId;
     use tokio::time::timeout;
 

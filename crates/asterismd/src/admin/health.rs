@@ -55,6 +55,8 @@ impl Health {
                 matched: None,
                 lag: None,
                 last_heard: None,
+                disk_hangs: false,
+                is_working: true,
             });
         }
         let asked = members.iter().filter(|member| !local || member.peer.node == self.consensus.node);
@@ -173,6 +175,7 @@ impl Health {
     ) -> Result<String, String> {
         if let Some(member) = members.iter().find(|member| member.peer.node == node) {
             return Ok(match member.lag {
+                _ if member.disk_hangs => "its disk, which hangs".to_owned(),
                 Some(lag) if lag > CAUGHT_UP => format!("{lag} more entries of the log"),
                 Some(_) | None => "the leader to make it a voter".to_owned(),
             });

@@ -97,7 +97,7 @@ impl Members {
             Change::Promote(node) => self.check_promotion(NodeId(node)),
             Change::Demote(node) => self.check_demotion(NodeId(node), request.force).await,
             Change::Remove(node) => self.check_removal(NodeId(node), request.force).await,
-            Change::Drain(node) => self.check_drain(NodeId(node)),
+            Change::Drain(node) => self.check_drain(NodeId(node), request.force).await,
             Change::Undrain(node) => {
                 Ok((Step::Propose(MemberChange::Undrain { node: NodeId(node) }), Vec::new()))
             }
@@ -265,15 +265,14 @@ impl Members {
         }
     }
 
-    fn check_drain(&self, node: NodeId) -> Checked {
+    async fn check_drain(&self, node: NodeId, force: bool) -> Checked {
         let status = self.consensus.status();
         require_voter(&status, node)?;
         let voters = status.members.iter().filter(|member| member.voter);
         let voters: BTreeSet<NodeId> = voters.map(|member| member.peer.node).collect();
         let view = self.consensus.replica.read_stale();
-        let mut drained = view.state.membership().drained().clone();
-        drained.insert(node);
-        let drained = drained.intersection(&voters).count();
+        let before = view.state.membership().drained();
+        let drained = voters.iter().filter(|voter| **voter == node || before.contains(voter)).count();
         // Then every majority has at least one replica that may lead.
         let most = (voters.len() - 1) / 2;
         if drained > most {
@@ -284,7 +283,14 @@ impl Members {
             );
             return Err(refused(Reason::AllDrained, problem));
         }
-        Ok((Step::Propose(MemberChange::Drain { node }), Vec::new()))
+        let step = Step::Propose(MemberChange::Drain { node });
+        if before.contains(&node) {
+            return Ok((step, Vec::new()));
+        }
+        match VoterSet::ask(self.consensus.replica.participant()).await.check_drain(node, before) {
+            Err(problem) if !force => Err(refused(Reason::QuorumAtRisk, problem)),
+            checked => Ok((step, checked.err().into_iter().collect())),
+        }
     }
 
     pub async fn transfer_leadership(
@@ -309,10 +315,15 @@ impl Members {
     pub async fn preview_transfer(&self, to: Option<u64>) -> Result<bool, ApiError> {
         let status = self.consensus.status();
         let Some(to) = to.map(NodeId) else {
-            let has_other = status.members.iter().filter(|member| member.voter).count() > 1;
+            let mut others = status.members.iter().filter(|member| member.peer.node != status.node);
+            let has_other = others.any(|member| member.voter && !member.disk_hangs);
             return has_other.then_some(true).ok_or_else(|| transfer_failure(TransferError::NoTarget));
         };
-        self.check_clock(&require_voter(&status, to)?.peer).await?;
+        let member = require_voter(&status, to)?;
+        if member.disk_hangs {
+            return Err(transfer_failure(TransferError::disk_hangs(to)));
+        }
+        self.check_clock(&member.peer).await?;
         Ok(to != self.consensus.node)
     }
 

@@ -59,7 +59,7 @@ impl Upgrades {
         }
         let members = self.statuses.ask_members().await;
         let behind = behind(&members, highest(&members)).join("; ");
-        if members.iter().any(|(_, answer)| answer.is_err()) {
+        if members.iter().any(|(_, answer)| !answer.as_ref().is_ok_and(|it| it.hung_disk().is_none())) {
             return Err(ApiError::Busy(format!("the new cluster's feature level is not set yet: {behind}")));
         }
         if !behind.is_empty() {
@@ -79,7 +79,7 @@ impl Upgrades {
     }
 
     /// # Errors
-    /// A member runs an older version than another, or does not answer; each is named.
+    /// A member runs an older version than another, does not answer or can't store; each is named.
     async fn require_newest(&self) -> Result<(), ApiError> {
         let members = self.statuses.ask_members().await;
         let behind = behind(&members, highest(&members));

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use asterism_api::{ApiError, FieldError};
 use asterism_model::{NetworkState, NodeId, Operation};
-use asterism_raft::{MemberStatus, ProposeError, Proposed, ReadError, Replica, Status, View};
+use asterism_raft::{ProposeError, Proposed, ReadError, Replica, Status, View};
 
 use crate::base::clock::Clock;
 
@@ -44,7 +44,7 @@ impl Consensus {
         // If a majority is known to be unreachable, asking it would only use up the caller's time.
         let voters = self.voters_without(&BTreeSet::new());
         if voters.left <= voters.all / 2 {
-            return Err(ApiError::NoQuorum(MINORITY.into()));
+            return Err(ApiError::NoQuorum(self.status().hung_disks().unwrap_or_else(|| MINORITY.into())));
         }
         self.replica.read_linearizable(DEADLINE).await.map_err(|error| match error {
             ReadError::NotLeader { leader, .. } => {
@@ -61,18 +61,12 @@ impl Consensus {
         self.replica.propose(operation, None, self.clock.wall(), DEADLINE).await.map_err(proposal_failure)
     }
 
-    /// Counts the voters, without `gone` and those that the leader has not heard from for longer than an
-    /// election takes.
+    /// Counts the voters, and those that work and are not `gone`.
     pub fn voters_without(&self, gone: &BTreeSet<NodeId>) -> Voters {
         let members = self.replica.status().members;
         let voters = members.iter().filter(|member| member.voter);
-        let takes_part = |member: &&MemberStatus| {
-            let node = member.peer.node;
-            let is_silent =
-                member.last_heard.is_some_and(|silence| silence > self.replica.timeouts().failover());
-            !gone.contains(&node) && (node == self.node || !is_silent)
-        };
-        Voters { all: voters.clone().count(), left: voters.filter(takes_part).count() }
+        let left = voters.clone().filter(|member| member.is_working && !gone.contains(&member.peer.node));
+        Voters { all: voters.count(), left: left.count() }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Notifies a supervisor by sd_notify(3) that the replica is ready, alive or stopping.
 //!
 //! Without `NOTIFY_SOCKET`, nothing is sent. The watchdog is fed only while consensus answers. A replica
-//! without a quorum still answers; a deadlocked replica does not, and is restarted.
+//! without a quorum or with a hung disk keeps running; a deadlocked replica is restarted.
 
 use std::{
     env, io,

@@ -1,8 +1,13 @@
 //! The health of this replica's machine: disk space, process, certificate expiry and backups.
 //!
-//! The values are read on request and not cached.
+//! The values are read on request. Only the disk space is read on a thread of its own, since that may hang.
 
-use std::{fs, path::PathBuf};
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+    thread,
+    time::Duration,
+};
 
 use asterism_model::Timestamp;
 use nix::sys::statvfs::statvfs;
@@ -14,12 +19,14 @@ use crate::{config::Config, keys::credentials::CredentialState, replica::backups
 /// that we run on.
 const TICKS_PER_SECOND: f64 = 100.0;
 
+/// How often the disk space is read. The leader looks for alarms every two seconds.
+const DISK_INTERVAL: Duration = Duration::from_secs(1);
+
 /// The sources of a replica's health data.
 #[derive(Clone)]
 pub struct Vitals {
-    data_dir: PathBuf,
-    /// Free bytes below which the disk is an alarm.
-    disk_min: u64,
+    pub data_dir: PathBuf,
+    disk: watch::Receiver<Option<Disk>>,
     /// The credentials in use.
     credentials: Option<watch::Receiver<CredentialState>>,
     /// `None` where none are to be kept.
@@ -54,40 +61,62 @@ pub struct Process {
 }
 
 impl Disk {
+    fn read(dir: &Path, min: u64) -> Option<Self> {
+        let stat = statvfs(dir).ok()?;
+        let unit = stat.fragment_size();
+        Some(Self {
+            size: stat.blocks().saturating_mul(unit),
+            free: stat.blocks_available().saturating_mul(unit),
+            min,
+        })
+    }
+
+    /// Reads it again and again, until the last receiver is dropped.
+    fn follow(dir: PathBuf, min: u64) -> io::Result<watch::Receiver<Option<Self>>> {
+        let (sender, receiver) = watch::channel(Self::read(&dir, min));
+        thread::Builder::new().name("disk-space".to_owned()).spawn(move || {
+            while sender.send(Self::read(&dir, min)).is_ok() {
+                thread::sleep(DISK_INTERVAL);
+            }
+        })?;
+        Ok(receiver)
+    }
+
     pub fn is_low(self) -> bool {
         self.free < self.min
     }
 }
 
 impl Vitals {
+    /// # Errors
+    /// The thread that reads the disk space can't be started.
     pub fn new(
         config: &Config,
         credentials: watch::Receiver<CredentialState>,
         backups: watch::Receiver<BackupState>,
-    ) -> Self {
-        Self {
+    ) -> io::Result<Self> {
+        Ok(Self {
             data_dir: config.data_dir.clone(),
-            disk_min: config.alarms.disk_free_min,
+            disk: Disk::follow(config.data_dir.clone(), config.alarms.disk_free_min)?,
             credentials: Some(credentials),
             backups: config.snapshots.every.map(|_| backups),
-        }
+        })
     }
 
     /// Without certificates and backups.
     #[cfg(test)]
     pub fn of(data_dir: PathBuf, disk_min: u64) -> Self {
-        Self { data_dir, disk_min, credentials: None, backups: None }
+        Self {
+            disk: watch::channel(Disk::read(&data_dir, disk_min)).1,
+            data_dir,
+            credentials: None,
+            backups: None,
+        }
     }
 
-    /// `None` if the system does not report it.
+    /// `None` if the system does not report it. A disk that hangs keeps its last values, and so its alarm.
     pub fn disk(&self) -> Option<Disk> {
-        let stat = statvfs(&self.data_dir).ok()?;
-        let unit = stat.fragment_size();
-        Some(Disk {
-            size: stat.blocks().saturating_mul(unit),
-            free: stat.blocks_available().saturating_mul(unit),
-            min: self.disk_min,
-        })
+        *self.disk.borrow()
     }
 
     /// The status of the scheduled backups; `None` if there is no schedule.

@@ -194,8 +194,8 @@ pub struct Remove {
 /// Keep a controller from leading, for maintenance.
 ///
 /// It still votes, and hands leadership over if it leads. Lasts until `asterctl controller undrain`, also
-/// over restarts. Only a minority of the voters can be drained. If there is no leader for five seconds, a
-/// drained controller leads until another one can.
+/// over restarts. Only a minority of the voters can be drained, and the others must be a working majority. If
+/// there is no leader for five seconds, a drained controller leads until another one can.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

@@ -1,5 +1,6 @@
 //! Tests of the health checks on healthy and faulty clusters.
 
+mod disks;
 mod leaders;
 mod maintenance;
 mod pools;

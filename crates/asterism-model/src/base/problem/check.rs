@@ -22,7 +22,7 @@ pub enum Check {
     Certs,
     /// The clocks of all controllers agree
     Clock,
-    /// The data directories have free space
+    /// The disks of the data directories answer, and have free space
     Disk,
     /// Backups are written as configured
     Backups,

@@ -132,6 +132,7 @@ kinds! {
     ControllerRefused: QuorumCritical;
     ControllerDown: QuorumCritical;
     ControllerBehind: QuorumCritical;
+    DiskHangs: QuorumCritical;
     ControllerCopied: QuorumCritical;
     ControllerNotStarted: QuorumCritical;
     ReadOnly: QuorumCritical;

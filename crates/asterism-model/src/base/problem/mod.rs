@@ -35,6 +35,15 @@ impl Harm {
     }
 }
 
+/// Names the controllers whose disks hang, if there are any.
+pub fn hung_disks(nodes: impl IntoIterator<Item = u64>) -> Option<String> {
+    match Vec::from_iter(nodes.into_iter().map(|node| node.to_string())).as_slice() {
+        [] => None,
+        [node] => Some(format!("the disk of controller {node} hangs")),
+        nodes => Some(format!("the disks of controllers {} hang", nodes.join(", "))),
+    }
+}
+
 /// The severity of a symptom. Greater is worse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]

@@ -123,7 +123,8 @@ fn each_kind_of_problem_has_one_start_and_one_end() {
 #[test]
 fn faults_of_controllers_have_one_start_and_one_end() {
     type Fault = fn(&mut v1::ClusterStatus);
-    let faults: [(&str, Fault); 8] = [
+    let faults: [(&str, Fault); 9] = [
+        ("disk_hangs", |it| vitals(it, 2).hung_disk = "/var/lib/asterism".into()),
         ("leader_overloaded", |it| vitals(it, 1).backlog_seconds = 30),
         ("frequent_elections", |it| it.recent_leaders = 10),
         ("wrong_clock", |it| it.replicas[1].clock_ahead_ms = Some(900)),

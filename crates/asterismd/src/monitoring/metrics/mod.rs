@@ -57,6 +57,7 @@ impl Metrics {
 
         machine::fill(&mut sheet, &self.vitals, &self.clock);
         raft::fill(&mut sheet, &status, &view, self.replica.meters());
+        raft::disk(&mut sheet, self.replica.disk_hangs());
         raft::timeouts(&mut sheet, self.replica.timeouts());
         raft::agreement(&mut sheet, &self.compared.borrow());
         work::fill(&mut sheet, leading, &self.counters, self.clock.tick());
@@ -81,6 +82,9 @@ impl Metrics {
         }
         if self.replica.removed_by().is_some() {
             return Err("this controller was removed from its cluster: stop it".into());
+        }
+        if self.replica.disk_hangs() {
+            return Err("the disk of this controller hangs".into());
         }
         if status.members.is_empty() {
             return Err("this controller belongs to no cluster yet: `asterctl cluster init`".into());

@@ -88,6 +88,10 @@ pub(super) fn fill(sheet: &mut Sheet, status: &Status, view: &View, meters: &Met
     );
 }
 
+pub(super) fn disk(sheet: &mut Sheet, hangs: bool) {
+    sheet.gauge("asterism_disk_hangs", "1 if no sync of the log has succeeded for 10 s", f64::from(hangs));
+}
+
 pub(super) fn timeouts(sheet: &mut Sheet, timeouts: &Timeouts) {
     sheet.gauges(
         "asterism_raft_member_round_trip_seconds",

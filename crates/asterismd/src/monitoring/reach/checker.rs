@@ -51,7 +51,9 @@ impl Checker {
         let results = results.map_err(|failed| ApiError::Internal(failed.to_string()))?;
         Ok(v1::CheckReachResponse {
             results: results.into_iter().flatten().collect(),
-            may_lead: self.clock.error().is_none() && self.replica.refusal().is_none(),
+            may_lead: self.clock.error().is_none()
+                && self.replica.refusal().is_none()
+                && !self.replica.disk_hangs(),
         })
     }
 

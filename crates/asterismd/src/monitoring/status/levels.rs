@@ -11,9 +11,10 @@ pub fn highest(members: &[MemberReport]) -> u32 {
     known.max().unwrap_or_default().max(FeatureLevel::HIGHEST.number())
 }
 
-/// The members that may not support a level, with one sentence each.
+/// The members that may not support a level or can't store it, with one sentence each.
 pub fn behind(members: &[MemberReport], level: u32) -> Vec<String> {
     let messages = members.iter().filter_map(|(peer, answer)| match answer {
+        Ok(status) if status.hung_disk().is_some() => Some(format!("the disk of {peer} hangs")),
         Ok(status) if level_of(status) >= level => None,
         Ok(status) => {
             Some(format!("{peer} runs {}, which supports level {}", status.version, level_of(status)))
@@ -56,6 +57,13 @@ mod tests {
             ]
         );
         assert!(behind(&members[..1], own).is_empty());
+    }
+
+    #[test]
+    fn a_replica_whose_disk_hangs_is_named() {
+        let mut hung = member(2, Ok(1));
+        hung.1.as_mut().unwrap().vitals = Some(v1::Vitals { hung_disk: "/d".into(), ..Default::default() });
+        assert_eq!(behind(&[hung], 1), ["the disk of controller 2 at 10.0.0.2:7400 hangs"]);
     }
 
     #[test]

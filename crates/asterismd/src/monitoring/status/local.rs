@@ -123,6 +123,10 @@ impl LocalStatus {
                 free_bytes: disk.free,
                 free_min_bytes: disk.min,
             }),
+            hung_disk: match self.replica.disk_hangs() {
+                true => self.vitals.data_dir.display().to_string(),
+                false => String::new(),
+            },
             certificates: ends
                 .map(|it| v1::CertificateEnd { key: it.key.to_owned(), ends_ms: it.ends.0 })
                 .collect(),

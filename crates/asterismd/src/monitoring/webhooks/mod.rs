@@ -99,7 +99,7 @@ impl Courier {
             if self.consensus.replica.removed_by().is_some() {
                 own.withdraw(clock);
             } else if self.consensus.status().member(*node).is_some() {
-                own.follow(*self.isolation.borrow(), clock);
+                own.follow(*self.isolation.borrow(), self.consensus.status().hung_disks(), clock);
             }
             let result = if own.unsent.is_empty() {
                 self.deliver(&name, &webhook, &mut accepted).await

@@ -34,14 +34,20 @@ impl OwnAlarm {
         Self { node, open: None, unsent: Vec::new() }
     }
 
-    pub fn follow(&mut self, Isolation { since, until, .. }: Isolation, clock: &Clock) {
+    pub fn follow(
+        &mut self,
+        Isolation { since, until, .. }: Isolation,
+        hung_disks: Option<String>,
+        clock: &Clock,
+    ) {
         if let Some((_, alarm)) = self.open.take_if(|(began, _)| *began != since || until.is_some()) {
             self.add(wording::ended(&alarm, clock.wall_at(until.unwrap_or(since))), clock);
         }
         let has_room = self.unsent.len() + 2 <= MAX_EVENTS;
         if self.open.is_none() && until.is_none() && since + AFTER <= clock.tick() && has_room {
             let began = clock.wall_at(since);
-            let what = format!("{WHAT}, since {}", time_short(&time(began.0)));
+            let what = hung_disks.map_or(WHAT.into(), |disks| format!("it has no quorum, and {disks}"));
+            let what = format!("{what}, since {}", time_short(&time(began.0)));
             let alarm = wording::no_quorum(&Object::Controller(self.node.0), &what, began);
             self.add(wording::began(&alarm), clock);
             self.open = Some((since, alarm));

@@ -81,7 +81,8 @@ impl VoterSet {
             return Ok(after);
         }
         Err(format!(
-            "the quorum would be lost: {all} voters would be left, {answer} of them answer now, and {needed} are needed{}",
+            "the quorum would be lost: {all} voters would be left, {answer} of them answer now, and {needed} \
+            are needed{}",
             after.cause()
         ))
     }

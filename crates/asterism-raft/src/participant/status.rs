@@ -69,8 +69,8 @@ impl<T: Transport> Participant<T> {
         let next = |index: Option<u64>| index.map_or(0, |index| index + 1);
         let lag = matched.map(|matched| next(metrics.last_log_index).saturating_sub(next(matched)));
         let last_answer = metrics.heartbeat.as_ref().and_then(|of| of.get(&node)).copied().flatten();
-        let (last_heard, disk_hangs) =
-            (last_answer.map(|at| at.elapsed()), self.local_node.disk_hangs(peer.node));
+        let last_heard = last_answer.map(|at| at.elapsed());
+        let disk_hangs = self.local_node.disk_hangs(peer.node);
         // A new leader has heard nobody yet. A leader whose disk hangs is not new.
         let is_silent = last_heard.map_or(metrics.state.is_leader() && self.local_node.log.hangs(), |age| {
             age > self.timeouts().failover()

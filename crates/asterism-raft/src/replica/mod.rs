@@ -191,8 +191,8 @@ impl Replica {
         self.participant().status()
     }
 
-    /// Whether openraft's own task takes a question within `deadline`: it is alive, quorum or not. A task that
-    /// waits for a hung disk is alive too, since a restart would only silence the replica.
+    /// Whether openraft's own task takes a question within `deadline`: it is alive, quorum or not. A task
+    /// that waits for a hung disk is alive too, since a restart would only silence the replica.
     pub async fn is_alive(&self, deadline: Duration) -> bool {
         let asked = self.inner.raft.with_raft_state(|_| ());
         matches!(timeout(deadline, asked).await, Ok(Ok(()))) || self.disk_hangs()

@@ -15,6 +15,7 @@ use crate::{
         layout::*,
         limits::recent_macs_cookie,
         packet::FAMILIES,
+        suspects::CASE_COOKIE,
         waiting::{HAS_SENT_COOKIE, waiting_lease},
     },
 };
@@ -78,6 +79,7 @@ pub fn is_learned(flow: &FlowStats) -> bool {
             flow.value(Field::InPort).is_some_and(|port| flow.cookie == recent_macs_cookie(port as u16))
         }
         DROPS | HOLDS => dropped(flow).is_some() && flow.instructions.is_empty(),
+        SUSPECTS | PASSED => flow.cookie == CASE_COOKIE && flow.instructions.is_empty(),
         LOCATIONS => flow.cookie == LOCATION_COOKIE,
         WAITING => {
             (flow.cookie == HAS_SENT_COOKIE && flow.instructions.is_empty())

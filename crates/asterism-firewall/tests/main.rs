@@ -5,6 +5,7 @@
 mod advice;
 mod changes;
 mod fixture;
+mod forgeries;
 mod frame;
 mod laws;
 mod limits;

@@ -117,6 +117,7 @@ impl Field {
             (Self::Ipv4Dst, 0, 8),
             (Self::TcpDst, 0, 10),
             (Self::UdpDst, 0, 12),
+            (Self::ArpSpa, 0, 16),
             (Self::Ipv6Src, 1, 19),
             (Self::Ipv6Dst, 1, 20),
         ];

@@ -1,7 +1,8 @@
 //! The tables, priorities and registers. `docs/reference/FIREWALL-TABLES.md` follows a packet through them.
 //!
 //! A table calls others like functions; one without a matching flow does nothing. [`TRACKED`], [`HITS`],
-//! [`CONNECTIONS`] and [`REFUSALS`] keep their numbers, so that packets and counts outlast an upgrade.
+//! [`CONNECTIONS`], [`REFUSALS`], [`SUSPECTS`] and [`PASSED`] keep their numbers, so that packets and counts
+//! outlast an upgrade.
 
 use asterism_model::firewall::MAX_RULE_ID;
 use asterism_openflow::{Field, Match};
@@ -91,6 +92,14 @@ pub const RECORD: u8 = 59;
 pub const REFUSALS: u8 = 60;
 /// Learned: one flow for each port and [`crate::DropReason`].
 pub const DROPS: u8 = 61;
+
+/// Gets the frames with a forged source, and passes on those that show an attempt to use the network.
+pub const FORGED: u8 = 62;
+/// Learned: the addresses and the counters of each port's case.
+pub const SUSPECTS: u8 = 63;
+/// The same two steps for frames whose source the port may use.
+pub const GENUINE: u8 = 64;
+pub const PASSED: u8 = 65;
 
 /// With limits, these come before [`VLAN_IN`]. The first has a learned flow for each blocked port.
 pub const HOLDS: u8 = 70;

@@ -9,6 +9,7 @@ pub(crate) mod packet;
 mod records;
 mod rules;
 mod senders;
+pub(crate) mod suspects;
 mod verdicts;
 mod vlans;
 pub(crate) mod waiting;
@@ -73,6 +74,7 @@ pub fn compile(policy: &Policy, ports: &Ports) -> Vec<Flow> {
         table.groups();
         table.rules();
         table.records();
+        table.suspects();
         table.judge();
         table.flows
     });
@@ -86,6 +88,7 @@ pub fn compile(policy: &Policy, ports: &Ports) -> Vec<Flow> {
     table.local_groups(&vms);
     table.verdicts(ports.zone);
     table.counters(ports, &vms);
+    table.passed(&vms);
     table.delivery(ports, &vms);
     table.outputs(ports, &vms);
     table.flows

@@ -27,7 +27,9 @@ pub fn pause_records(counters: &Counters) -> Vec<Flow> {
 
 pub(super) fn drop_as(reason: DropReason) -> Vec<Action> {
     let count = reason.is_forgery().then(|| [forged(), Call(COUNT)]);
-    count.into_iter().flatten().chain([Set(REASON.is(reason as u128)), Call(DROP)]).collect()
+    let suspect =
+        matches!(reason, DropReason::ForeignMac | DropReason::UndeclaredAddress).then_some(Call(FORGED));
+    count.into_iter().flatten().chain([Set(REASON.is(reason as u128)), Call(DROP)]).chain(suspect).collect()
 }
 
 pub(super) fn forged() -> Action {

@@ -157,14 +157,19 @@ impl Table<'_> {
         self.add(GUARD, EXCEPTION, &[ARP, UNDECLARED_SOURCE], &undeclared);
         self.add(GUARD, SPECIFIC, &V6.icmp(NEIGHBOUR_ADVERTISEMENT, &[UNDECLARED_CLAIM]), &undeclared);
         for family in &FAMILIES {
-            self.add(GUARD, EXCEPTION, &[family.ip, UNDECLARED_SOURCE], &recorded);
+            self.add(
+                GUARD,
+                EXCEPTION,
+                &[family.ip, UNDECLARED_SOURCE],
+                &[&recorded[..], &[Call(FORGED)]].concat(),
+            );
             // Clients take an offer from any port.
             self.add(GUARD, GENERAL, &family.udp(family.dhcp_client, &[FROM_GUEST]), &recorded);
             for kind in family.routing {
                 self.add(GUARD, GENERAL, &family.icmp(kind, &[FROM_GUEST]), &drop_as(DropReason::NotRouter));
             }
         }
-        self.route(GUARD, OTHERWISE, &[], &[CLASSIFY]);
+        self.route(GUARD, OTHERWISE, &[], &[GENUINE, CLASSIFY]);
     }
 }
 

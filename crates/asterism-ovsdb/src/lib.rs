@@ -31,6 +31,7 @@ mod guests;
 pub mod host_session;
 mod host_task;
 pub mod identity;
+mod joined;
 pub mod message;
 pub mod monitor;
 pub mod observe;

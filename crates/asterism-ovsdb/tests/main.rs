@@ -12,6 +12,7 @@ mod fault;
 mod firewall;
 mod fixture;
 mod gateway;
+mod joined;
 mod picture;
 mod plugin;
 mod pool_bridge;

@@ -55,10 +55,12 @@ impl<'a> Reporter<'a> {
             interfaces().filter(|(_, row)| row.integer("ofport").is_none()).zip(highest + 1..)
         {
             let ofport = row.integer("ofport_request").unwrap_or(free);
+            // A switch leaves the own interface of a bridge down.
+            let link_state = if row.text("type") == "internal" { "down" } else { "up" };
             self.update(
                 Table::Interface,
                 uuid,
-                json!({"ofport": ofport, "link_state": "up", "mac_in_use": mac(uuid)}),
+                json!({"ofport": ofport, "link_state": link_state, "mac_in_use": mac(uuid)}),
             );
         }
         let (uuid, root) = self.rows.root().unwrap();

@@ -20,6 +20,7 @@ mod hazards;
 mod history;
 mod http;
 mod inventory;
+mod joined;
 mod leftovers;
 mod losses;
 mod members;

@@ -70,6 +70,10 @@ pub struct ObservedHost {
     /// Tunnels that are not ours, nor on a bridge that a network was adopted with.
     #[serde(default)]
     pub foreign_tunnels: BTreeSet<ForeignTunnel>,
+    /// The host's own interfaces that take part in a network. They follow from counters, which are read apart
+    /// from the rows.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub joined_interfaces: BTreeSet<JoinedInterface>,
     /// Our bridges, bridges that a pool created for our networks, and foreign bridges with a port of ours.
     pub bridges: BTreeMap<RowUuid, Shared<ObservedBridge>>,
     /// The other bridges that a pool made. A network that may be adopted is found on one of them.
@@ -133,6 +137,16 @@ impl ObservedHost {
             }
         }
     }
+}
+
+/// Schema: `Interface` of type `internal` that is no VM's, is up in a network's bridge, and has sent frames.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct JoinedInterface {
+    /// A network or a trunk.
+    pub network: NetworkId,
+    pub name: String,
+    /// Whether its bridge is only for tunnels: that of a trunk, or a firewall's tunnel bridge.
+    pub is_beside_tunnels: bool,
 }
 
 /// Schema: `Interface`, a foreign tunnel.

@@ -335,6 +335,22 @@ fn an_interface_that_the_switch_could_not_make_is_broken() {
 }
 
 #[test]
+fn a_taken_udp_port_is_named_with_the_way_out() {
+    let mut world = world();
+    doctor(&mut world, "p1/c", |rows| {
+        let mut ports = rows.bridges.values_mut().flat_map(|bridge| bridge.ports.values_mut());
+        let interface = ports.next().unwrap().interfaces.values_mut().next().unwrap();
+        interface.error =
+            Some("could not add network device at1-1 to ofproto (Address already in use)".into());
+    });
+    let remedy = &found(&world, None).problems[0].remedy;
+    assert!(
+        remedy.contains("UDP port 4789 on p1/c") && remedy.contains("--encapsulation geneve"),
+        "{remedy}"
+    );
+}
+
+#[test]
 fn a_switch_that_does_nothing_is_broken_once_its_time_is_over() {
     let mut world = world();
     let broken = |world: &World| show(&found(world, None)).lines().skip(1).collect::<String>();

@@ -368,6 +368,7 @@ mod checked;
 mod duplicates;
 mod flapping;
 mod gateway;
+mod joined;
 mod late_learning;
 mod links;
 mod paths;

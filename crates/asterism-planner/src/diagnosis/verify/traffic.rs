@@ -14,6 +14,7 @@ const MAX_NAMED_PORTS: usize = 3;
 impl Inspector<'_> {
     pub(super) fn inspect_traffic(&mut self, host: HostId, label: &str) {
         let Some(picture) = self.view.evidence.pictures.get(&host).cloned() else { return };
+        self.inspect_joined(label, &picture, Place::host(host));
         for bridge in picture.bridges.values() {
             let network = bridge.network.filter(|network| self.scope.contains(*network));
             if let Some(network) = network {
@@ -158,7 +159,10 @@ impl Inspector<'_> {
                     let remedy = change_key_remedy(label, other);
                     self.report_with(Severity::Broken, Kind::InterfaceError, place, text, remedy);
                 }
-                None => self.report(Severity::Broken, Kind::InterfaceError, place, text),
+                None => {
+                    let remedy = taken_port_remedy(label, &interface.kind, error).unwrap_or_default();
+                    self.report_with(Severity::Broken, Kind::InterfaceError, place, text, remedy);
+                }
             }
             return;
         }
@@ -282,6 +286,21 @@ pub(super) fn move_port_remedy(bridge: &str) -> String {
         "find it with `ovs-vsctl list-ports {bridge}` there, and move it to the bridge that `asterctl network \
         show` names"
     )
+}
+
+/// Linux shares no UDP socket between the switch and a tunnel device of other software.
+fn taken_port_remedy(label: &str, kind: &str, error: &str) -> Option<String> {
+    let (port, example, other) = match kind {
+        "vxlan" => (4789, ", such as a VXLAN or EVPN zone of Proxmox VE (`vxlan-port`)", "geneve"),
+        "geneve" => (6081, "", "vxlan"),
+        _ => return None,
+    };
+    error.contains("Address already in use").then(|| {
+        format!(
+            "other software has UDP port {port} on {label}{example}; `ip -d link show type {kind}` lists its \
+            devices; give it another port, or move the VMs to a network with `--encapsulation {other}`"
+        )
+    })
 }
 
 fn change_key_remedy(label: &str, other: &ForeignTunnel) -> String {

@@ -84,7 +84,10 @@ fn on_path(problem: &Problem, path: &Path<'_>, ends: Ends<'_>) -> Option<Problem
         let blocks = uses_tunnels && (problem.host.is_none() || here.next().is_some());
         return blocks.then(|| Problem { severity: Severity::Broken.into(), ..problem.clone() });
     }
-    if matches!(problem.kind(), Kind::FirewallOutdated | Kind::FirewallTampered | Kind::FirewallConnections) {
+    if matches!(
+        problem.kind(),
+        Kind::FirewallOutdated | Kind::FirewallTampered | Kind::FirewallConnections | Kind::FirewallForged
+    ) {
         // Only the hosts of the two ends apply rules.
         let applies = problem.host.is_none()
             || here.any(|end| problem.ports.is_empty() || problem.ports.contains(&end.port));

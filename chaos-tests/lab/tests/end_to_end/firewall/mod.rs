@@ -2,6 +2,7 @@
 
 mod changes;
 mod failures;
+mod forged;
 mod guests;
 mod migration;
 mod waiting_port;

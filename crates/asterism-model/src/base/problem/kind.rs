@@ -90,7 +90,8 @@ kinds! {
     PoolsApart: Networks, "check the link, the routes and the firewalls between them; SITES: Alarms";
     /// The link between two pools loses test packets, or the leader has raised its BFD multiplier.
     LossyLink: Networks, "check the link's load and errors; SITES: Alarms";
-    /// The bridge of shared tunnels has a foreign port, which reaches all of their networks.
+    /// The bridge of shared tunnels has a foreign port, which reaches all of their networks. Or a host's own
+    /// interface takes part in a network.
     Exposed: Networks;
     /// Hosts drop frames with a VM's own VLAN tag in shared tunnels.
     GuestTags: Hosts;
@@ -121,6 +122,8 @@ kinds! {
     LateLearning: Networks;
     /// Only in a trace: the firewall refuses the connection.
     FirewallRefuses: Networks;
+    /// The firewall cuts a VM off, since it sends from a MAC or IP address that it may not use.
+    FirewallForged: Networks;
 
     // The health checks find the rest, and word their remedies themselves.
     NotInitialised: QuorumCritical;
@@ -178,7 +181,13 @@ impl Kind {
     /// Whether the problem is one of a firewall. Such a problem never concerns tunnels, or the frames that a
     /// host only forwards.
     pub fn is_about_firewall(self) -> bool {
-        matches!(self, Self::FirewallOutdated | Self::FirewallTampered | Self::FirewallConnections)
+        matches!(
+            self,
+            Self::FirewallOutdated
+                | Self::FirewallTampered
+                | Self::FirewallConnections
+                | Self::FirewallForged
+        )
     }
 
     /// Whether test packets detect this kind.

@@ -156,6 +156,7 @@ impl Bridge {
             meter,
             lapses: self.lapses,
             accidents: self.report.accidents.clone(),
+            forgeries: self.report.forgeries.clone(),
             lacks_meters: self.report.lacks_meters,
             last_rules,
         }

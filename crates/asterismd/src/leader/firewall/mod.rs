@@ -4,6 +4,7 @@
 //! compiling and writing run on another thread, and delay no failover.
 
 mod bridge;
+mod forged;
 mod problems;
 mod session;
 mod view;

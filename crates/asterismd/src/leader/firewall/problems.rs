@@ -15,7 +15,7 @@ use asterism_planner::{
     vms::firewall_conflicts,
 };
 
-use super::{Lack, view::BridgeView};
+use super::{Lack, forged, view::BridgeView};
 use crate::leader::LeadingView;
 
 pub const CLIENT_ONLY: &str = "switches can't call the leader, because its `ovsdb.tls.cert` does not allow server \
@@ -45,6 +45,7 @@ pub fn problems(
                 "find what runs `ovs-ofctl` or sets `fail_mode` there; until each repair, rules may not hold";
             inspector.report(Severity::Degraded, Kind::FirewallTampered, Some(host), &text, remedy);
         }
+        inspector.inspect_forgeries(host, bridge);
         inspector.inspect_ports(host, bridge);
         inspector.inspect_limits(host, bridge);
     }
@@ -128,6 +129,23 @@ impl Inspector<'_> {
         };
         let text = format!("the firewall's current rules are not confirmed: {lack}");
         self.report(severity, Kind::FirewallOutdated, Some(host), &text, remedy);
+    }
+
+    fn inspect_forgeries(&mut self, host: HostId, bridge: &BridgeView) {
+        let Some(picture) = self.leading.evidence.pictures.get(&host) else { return };
+        let Some(rows) = picture.firewalls.get(&self.network.id) else { return };
+        for (&number, &forgery) in &bridge.forgeries {
+            let Some(port) = self.port_name(host, number) else { continue };
+            let guest = picture.bridges.get(&rows.bridge).and_then(|bridge| bridge.guests.get(&port));
+            let Some(own) = guest.and_then(|guest| guest.mac.parse().ok()) else { continue };
+            let Some([why, remedy]) = forged::explain(&self.network.name, self.firewall, own, forgery) else {
+                continue;
+            };
+            let (severity, verb) =
+                if self.is_enforced() { (Severity::Broken, "cuts") } else { (Severity::Note, "would cut") };
+            let text = format!("the firewall {verb} port {port} off: {why}");
+            self.report(severity, Kind::FirewallForged, Some(host), &text, &remedy).ports.push(port);
+        }
     }
 
     fn inspect_ports(&mut self, host: HostId, bridge: &BridgeView) {

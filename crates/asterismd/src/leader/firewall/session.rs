@@ -3,18 +3,18 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     convert::Infallible,
-    mem::replace,
+    mem::{replace, take},
     sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use anyhow::Result;
 use asterism_firewall::{
-    Accident, Accidents, Counters, LEASE_RENEWAL, Load, Mirror, PIN_COOKIE, Policy, Ports, compile,
-    has_rules, outdated_drops, pause_records, read, waiting_lease,
+    Accident, Accidents, Counters, Forgeries, Forgery, LEASE_RENEWAL, Load, Mirror, PIN_COOKIE, Policy,
+    Ports, compile, has_rules, outdated_drops, pause_records, read, waiting_lease,
 };
 use asterism_model::firewall::Firewall;
-use asterism_openflow::{Flow, Request, SwitchError};
+use asterism_openflow::{Flow, FlowStats, Request, SwitchError};
 use tokio::{
     sync::{Notify, mpsc, oneshot, watch},
     time::{Instant, sleep_until},
@@ -68,6 +68,8 @@ pub struct Report {
     /// The OpenFlow ports that are above the limit, with their recent connections.
     pub floods: BTreeMap<u16, u64>,
     pub accidents: BTreeSet<Accident>,
+    /// The OpenFlow ports that are cut off by a forged address. Only a later dump changes them.
+    pub forgeries: BTreeMap<u16, Forgery>,
     /// The switch has refused a meter, so this connection writes its table without them.
     pub lacks_meters: bool,
 }
@@ -77,6 +79,7 @@ pub struct Report {
 struct Dumps {
     load: Load,
     accidents: Accidents,
+    forgeries: Forgeries,
     had_no_rules: bool,
     /// Whether the bridge has or had limits.
     has_meters: bool,
@@ -84,6 +87,8 @@ struct Dumps {
     pauses: Vec<Flow>,
     /// The cookies of learned flows that the next bundle deletes.
     stale: BTreeSet<u64>,
+    /// The flows of closed cases of forgery, which that bundle deletes too.
+    closed: Vec<FlowStats>,
 }
 
 pub struct Session {
@@ -140,7 +145,8 @@ impl Session {
                     let (failure, refusal) = (Some(error.to_string()), error.downcast().ok());
                     self.tell(|it| {
                         let (edits, lapses, counters) = (it.edits, it.lapses, it.counters.take());
-                        *it = Report { failure, refusal, edits, lapses, counters, ..Report::default() };
+                        let forgeries = take(&mut it.forgeries);
+                        *it = Report { failure, refusal, edits, lapses, counters, forgeries, ..Report::default() };
                     });
                     call = calls.recv().await;
                 }
@@ -176,6 +182,7 @@ impl Session {
                 let mut changes = mirror.difference();
                 let mut has_table = changes.is_empty();
                 changes.extend(dumps.stale.iter().map(|&cookie| Request::Delete { cookie }));
+                changes.extend(dumps.closed.iter().map(Request::DeleteExactly));
                 // A bridge that lacks other flows may have lost the lease too.
                 if needs_lease && (renewal <= Instant::now() || !has_table) {
                     changes.push(Request::Add(&lease));
@@ -191,6 +198,7 @@ impl Session {
                     if self.write(&mut connection, changes).await? {
                         mirror.commit();
                         dumps.stale.clear();
+                        dumps.closed.clear();
                         has_table = true;
                         if !unused.is_empty() {
                             connection.send(unused).await?;
@@ -256,6 +264,11 @@ impl Session {
         }
         let floods = dumps.load.above(self.connection_limit, &counters.tracked, now);
         let accidents = dumps.accidents.observe(&counters, now);
+        let found = dumps.forgeries.observe(&table.rules.firewall, &table.ports, &dump, now);
+        dumps.closed = found.closed;
+        if self.report.borrow().forgeries != found.cut_off {
+            self.tell(|it| it.forgeries = found.cut_off);
+        }
         // Counters alone are no news: they change all the time.
         self.report.send_modify(|it| it.counters = Some(Arc::new(counters)));
         if is_edited {

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use asterism_firewall::{Accident, Counters};
+use asterism_firewall::{Accident, Counters, Forgery};
 use asterism_model::{HostId, NetworkId, firewall::Firewall};
 use asterism_openflow::SwitchError;
 use asterism_planner::Tick;
@@ -38,6 +38,7 @@ pub(super) struct BridgeView {
     pub edited_at: Option<Tick>,
     pub floods: BTreeMap<u16, u64>,
     pub accidents: BTreeSet<Accident>,
+    pub forgeries: BTreeMap<u16, Forgery>,
     pub lacks_meters: bool,
     pub lapses: u64,
     pub last_rules: Option<Firewall>,

@@ -83,6 +83,10 @@ pub struct Test {
     pub is_encrypted: bool,
     /// Whether each frame has its own counter, so that no duplicate makes up for another frame.
     pub counts_each_frame: bool,
+    /// Whether each frame of the first volley, which has the full size, needs its own message to the switch.
+    /// A userspace switch sends all copies of one message over the same route, and a link gets too few large
+    /// frames for that.
+    pub separates_large_frames: bool,
 }
 
 /// One direction of a [`Test`]: who sends to whom, and when.
@@ -276,6 +280,7 @@ impl PathTable {
                 volleys: path.history.volleys(path.size, full),
                 is_encrypted: path.is_encrypted,
                 counts_each_frame: path.history.expects_duplicates(),
+                separates_large_frames: link.is_some(),
             })
         });
         let troubled = self.paths.iter().filter(|(_, path)| path.history.troubled_since().is_some());

@@ -49,7 +49,7 @@ pub struct Label(u128);
 #[derive(Clone, Default)]
 pub struct Labels(RandomState);
 
-/// One volley of one burst.
+/// One message to a switch, which sends one or more copies of the frame.
 pub struct Packet {
     actions: Vec<Action>,
     frame: Vec<u8>,
@@ -75,19 +75,23 @@ impl Labels {
         let frames_per_burst = labels.len() / direction.slots.len();
         let burst = direction.slots.iter().take_while(|it| **it != slot).count();
         let mut own_labels = labels.iter().skip(burst * frames_per_burst).filter(|_| test.counts_each_frame);
-        let packets = test.volleys.iter().zip(&labels).map(|(volley, label)| {
+        let mut packets = Vec::new();
+        for (number, (volley, label)) in test.volleys.iter().zip(&labels).enumerate() {
             let port = |copy: u32| self.0.hash_one((label, round, slot, copy)) as u16 | DYNAMIC_PORTS;
-            let mut actions = setup.clone();
-            for copy in 1..=volley.copies {
-                if let Some(own) = own_labels.next() {
-                    actions.extend([Field::EthDst, Field::EthSrc].map(|it| Action::Set(it.is(own.0))));
+            let per_packet = if number == 0 && test.separates_large_frames { 1 } else { usize::MAX };
+            for copies in Vec::from_iter(0..volley.copies).chunks(per_packet) {
+                let mut actions = setup.clone();
+                for copy in copies {
+                    if let Some(own) = own_labels.next() {
+                        actions.extend([Field::EthDst, Field::EthSrc].map(|it| Action::Set(it.is(own.0))));
+                    }
+                    actions.push(Action::Set(Field::UdpDst.is(port(*copy).into())));
+                    actions.push(Action::Output(direction.kind.test_port()));
                 }
-                actions.push(Action::Set(Field::UdpDst.is(port(copy).into())));
-                actions.push(Action::Output(direction.kind.test_port()));
+                packets.push(Packet { actions, frame: frame(*label, volley.size, port(copies[0])) });
             }
-            Packet { actions, frame: frame(*label, volley.size, port(0)) }
-        });
-        packets.collect()
+        }
+        packets
     }
 }
 

@@ -74,6 +74,15 @@ mod tests {
                 let found = explain(&"blue".parse().unwrap(), &firewall, mac(1), forgery);
                 found.map_or("admitted".into(), |both| both.join("\n  "))
             });
-        expect![[""]].assert_eq(&lines.join("\n"));
+        expect![[r#"
+            its VM sends from MAC address 02:00:00:00:00:09 instead of 02:00:00:00:00:01
+              if the VM may do that, run `asterctl firewall macs blue mac:02:00:00:00:00:01 02:00:00:00:00:07 02:00:00:00:00:09`; otherwise give the guest MAC address 02:00:00:00:00:01
+            its VM sends from IP address 10.0.0.22, which is not in its `addresses`
+              if the VM may do that, run `asterctl firewall addresses blue mac:02:00:00:00:00:01 10.0.0.1 10.0.0.22`; otherwise give the guest a listed IP address
+            its VM sends from MAC address 02:00:00:00:00:09 instead of 02:00:00:00:00:01 and IP address fd00::1, which is not in its `addresses`
+              if the VM may do that, run `asterctl firewall macs blue mac:02:00:00:00:00:01 02:00:00:00:00:07 02:00:00:00:00:09` and `asterctl firewall addresses blue mac:02:00:00:00:00:01 10.0.0.1 fd00::1`; otherwise give the guest MAC address 02:00:00:00:00:01 and a listed IP address
+            its VM sends from MAC address 02:00:00:00:00:02, which belongs to db
+              set the guest's MAC address to 02:00:00:00:00:01
+            admitted"#]].assert_eq(&lines.join("\n"));
     }
 }

@@ -6,6 +6,8 @@ use asterism_model::{ObservedGuest, Operation, Timestamp, alarms::AlarmReport, p
 use asterism_planner::{
     evidence::PoolService,
     harm::{absences, assess},
+    verify::{Kind, Place, Problem, Severity},
+    vms::DuplicateMac,
 };
 
 use super::*;
@@ -184,4 +186,23 @@ fn a_waiting_port_has_no_problem_and_is_no_victim() {
     assert!(!alarms(&world).is_empty() && while_it_waits(&world).is_empty());
     assert!(after(&mut world, |it| it.set_cut(D, true)).contains(&"Loss dead:host/p/d new".into()));
     assert_eq!(while_it_waits(&world), ["Risk dead:host/p/d"]);
+}
+
+#[test]
+fn a_duplicate_that_the_firewall_cuts_off_is_one_alarm_for_one_vm() {
+    let world = site(1, "");
+    let ports = [A, B].map(|host| (host, host.to_string())).into();
+    let duplicate = DuplicateMac { network: NetworkId(1), mac: "m".into(), ports };
+    let place = Place::network(NetworkId(1)).at(B);
+    let cut = place.problem(Severity::Degraded, Kind::FramesLost, String::new(), String::new());
+    let cut = Problem { ports: vec![B.to_string()], harm: Harm::Loss, ..cut };
+    let alarms = |mut problems: Vec<Problem>| {
+        problems.extend(duplicate.problems_beside(world.state(), &problems));
+        with_view(&world, |view| {
+            let all = assess(world.state(), view, problems.clone()).into_iter();
+            Vec::from_iter(all.map(|it| format!("{} {}", it.cause.unwrap_or(it.id), it.vms[0].port)))
+        })
+    };
+    assert_eq!(alarms(Vec::new()), ["duplicate_mac:network/1 h1", "duplicate_mac:network/1 h2"]);
+    assert_eq!(alarms(vec![cut]), ["frames_lost:host/p/b h2"; 2]);
 }

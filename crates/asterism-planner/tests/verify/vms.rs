@@ -156,6 +156,19 @@ fn without_counters_a_mac_address_on_two_hosts_is_reported_once_in_the_end() {
 }
 
 #[test]
+fn a_duplicate_lasts_while_one_of_its_hosts_is_silent() {
+    let mut hosts = Hosts::with(web());
+    hosts.set(B, [("vnet1", ObservedGuest { vm: "clone".into(), ..web() })]);
+    hosts.pass(MIGRATION_GAP);
+    for is_connected in [false, true, false] {
+        assert_eq!((hosts.connect_a(is_connected), hosts.pass(HOURS)), (vec![], vec![]));
+        assert_eq!(hosts.tracker.duplicates()[0].ports.len(), 2);
+    }
+    assert_eq!(hosts.set(A, []), []);
+    assert_eq!(hosts.connect_a(true), [(B, DuplicateMacResolved), (A, Disappeared)]);
+}
+
+#[test]
 fn a_vm_of_a_silent_host_stays_until_it_starts_elsewhere() {
     let mut hosts = Hosts::with(web());
     for is_connected in [false, true, false] {

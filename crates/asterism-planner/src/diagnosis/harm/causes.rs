@@ -7,6 +7,7 @@
 //! | of a host whose uplinks have all failed | the first uplink |
 //! | of a star or gateway that lacks a host | a failed host of its pool that maintenance does not excuse |
 //! | of a tunnel whose end is cut off | that end |
+//! | of a duplicate MAC address on a port that the firewall cuts off | that cut, which is seen sooner |
 //! | that an older network has at the same place | that problem |
 
 use std::collections::BTreeMap;
@@ -18,7 +19,10 @@ use asterism_model::{
 
 use super::is_excused;
 use crate::{
-    diagnosis::verify::{Problem, Severity, View},
+    diagnosis::{
+        verify::{Problem, Severity, View},
+        vms::cuts_port_of,
+    },
     rows::target::Targets,
 };
 
@@ -126,6 +130,9 @@ impl<'a> CauseFinder<'a> {
     /// The direct cause of a problem, which may be the problem itself.
     fn cause_of(&self, at: ProblemIndex) -> Option<ProblemIndex> {
         let problem = &self.problems[at];
+        if problem.kind == Kind::DuplicateMac {
+            return self.problems.iter().position(|other| cuts_port_of(other, problem));
+        }
         // A link that loses packets is apart at times. Its alarm would never last long enough to begin.
         let is_relaxed_link = problem.kind == Kind::LossyLink && problem.severity == Severity::Note;
         if is_relaxed_link || problem.kind.breaks_isolation() || !problem.ports.is_empty() {

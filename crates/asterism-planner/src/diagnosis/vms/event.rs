@@ -36,6 +36,14 @@ pub struct DuplicateMac {
 }
 
 impl DuplicateMac {
+    /// The problems that add to those of the firewall. If that has cut off all ports but one, the last one
+    /// works, and has no problem.
+    pub fn problems_beside(&self, state: &NetworkState, of_firewall: &[Problem]) -> Vec<Problem> {
+        let is_cut = |own: &Problem| of_firewall.iter().any(|other| cuts_port_of(other, own));
+        let (cut, sending): (Vec<_>, Vec<_>) = self.problems(state).partition(is_cut);
+        if sending.len() > 1 || cut.is_empty() { [cut, sending].concat() } else { cut }
+    }
+
     /// One problem for each port.
     pub fn problems<'a>(&'a self, state: &'a NetworkState) -> impl Iterator<Item = Problem> + 'a {
         let place = |(host, port): &(HostId, String)| format!("port {port} on {}", state.host_label(*host));
@@ -58,4 +66,11 @@ impl DuplicateMac {
             harm: Harm::Loss,
         })
     }
+}
+
+/// Whether `problem` says that the port of a duplicate MAC address loses its frames.
+pub(crate) fn cuts_port_of(problem: &Problem, duplicate: &Problem) -> bool {
+    (problem.kind, problem.harm) == (Kind::FramesLost, Harm::Loss)
+        && (problem.network, problem.host, &problem.ports)
+            == (duplicate.network, duplicate.host, &duplicate.ports)
 }

@@ -60,12 +60,19 @@ impl TrackedInterface {
     ) -> Option<Tick> {
         self.report_moves(silent, report);
         self.mark_arriving_port();
-        let arrival = self.report_arrivals(has_mac, now, report);
+        let arrival = self.report_arrivals(has_mac, silent, now, report);
         arrival.into_iter().chain(self.report_departures(silent, now, report)).min()
     }
 
+    /// The ports of a duplicate MAC address. Those on a silent host still count, since their VMs may run.
+    pub fn rivals<'a>(&'a self, silent: &'a BTreeSet<HostId>) -> impl Iterator<Item = &'a TrackedPort> {
+        let may_exist =
+            |port: &TrackedPort| port.presence != PortPresence::Missing || silent.contains(&port.host);
+        self.ports.iter().filter(move |port| may_exist(port) && !port.is_idle())
+    }
+
     /// The ports that may send.
-    pub fn active(&self) -> impl Iterator<Item = &TrackedPort> {
+    fn active(&self) -> impl Iterator<Item = &TrackedPort> {
         self.present().filter(|port| !port.is_idle())
     }
 
@@ -137,6 +144,7 @@ impl TrackedInterface {
     fn report_arrivals(
         &mut self,
         has_mac: bool,
+        silent: &BTreeSet<HostId>,
         now: Tick,
         report: &mut impl FnMut(VmChange, &TrackedPort),
     ) -> Option<Tick> {
@@ -144,7 +152,8 @@ impl TrackedInterface {
             return Some(end);
         }
         let was_duplicate = self.is_duplicate;
-        self.is_duplicate = has_mac && self.contested_since.is_some();
+        self.is_duplicate = (has_mac && self.contested_since.is_some())
+            || (was_duplicate && self.rivals(silent).nth(1).is_some());
         for at in 0..self.ports.len() {
             let port = &self.ports[at];
             let is_migrating = self.present().filter(|other| other.vm == port.vm).nth(1).is_some();
@@ -158,7 +167,9 @@ impl TrackedInterface {
             (Some(first), Some(second)) if self.is_duplicate && !was_duplicate => {
                 report(VmChange::DuplicateMac { other: first.host }, second);
             }
-            (Some(first), None) if was_duplicate => report(VmChange::DuplicateMacResolved, first),
+            (Some(first), None) if was_duplicate && !self.is_duplicate => {
+                report(VmChange::DuplicateMacResolved, first);
+            }
             _ => {}
         }
         None

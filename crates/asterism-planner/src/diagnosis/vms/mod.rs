@@ -25,6 +25,7 @@ use crate::reconciler::LaneStatus;
 
 pub use crate::reconciler::Waiting;
 pub use conflicts::{admit_firewalls, firewall_conflicts};
+pub(crate) use event::cuts_port_of;
 pub use event::{DuplicateMac, VmChange, VmEvent};
 pub use members::MemberTracker;
 pub use stranded::{Removal, Stranded, stranded};

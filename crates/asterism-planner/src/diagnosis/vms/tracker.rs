@@ -58,8 +58,7 @@ impl VmTracker {
             self.pools.extend(state.hosts().get(&lane.host).map(|host| (host.id, host.pool)));
             self.compare_pictures(lane.host, lane.picture.as_ref().filter(|_| lane.evidence.answers()), now);
         }
-        let silent = self.pictures.iter().filter(|(_, picture)| picture.is_none());
-        let silent: BTreeSet<HostId> = silent.map(|(host, _)| *host).collect();
+        let silent = self.silent_hosts();
         let (mut events, known) = (Vec::new(), self.interfaces.len());
         self.unsettled.retain(|key, deadline| {
             let Some(interface) = self.interfaces.get_mut(key) else { return false };
@@ -115,12 +114,17 @@ impl VmTracker {
     }
 
     pub fn duplicates(&self) -> Vec<DuplicateMac> {
+        let silent = self.silent_hosts();
         let duplicates = self.unsettled().filter(|(_, interface)| interface.is_duplicate);
         let duplicates = duplicates.filter_map(|((network, identity), interface)| {
-            let ports = interface.active().map(|port| (port.host, port.name.clone())).collect();
+            let ports = interface.rivals(&silent).map(|port| (port.host, port.name.clone())).collect();
             Some(DuplicateMac { network: *network, mac: identity.mac()?.to_owned(), ports })
         });
         duplicates.collect()
+    }
+
+    fn silent_hosts(&self) -> BTreeSet<HostId> {
+        self.pictures.iter().filter(|(_, picture)| picture.is_none()).map(|(host, _)| *host).collect()
     }
 
     fn unsettled(&self) -> impl Iterator<Item = (&InterfaceKey, &TrackedInterface)> {

@@ -145,9 +145,11 @@ impl Reader {
         let duplicates = leading.vms.duplicates.iter().filter(|duplicate| {
             state.networks().contains_key(&duplicate.network) && scope.contains(duplicate.network)
         });
-        found.problems.extend(duplicates.flat_map(|duplicate| duplicate.problems(state)));
         for network in state.networks().values().filter(|it| scope.contains(it.id)) {
             found.problems.extend(firewall::problems(state, leading, network, self.clock.heard()));
+        }
+        for duplicate in duplicates {
+            found.problems.extend(duplicate.problems_beside(state, &found.problems));
         }
         found
     }

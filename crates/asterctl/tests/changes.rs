@@ -273,5 +273,8 @@ test!(a_stage_that_can_never_be_reached_ends_the_wait_with_the_reason, |setup| {
     let host = setup.start_ovsdb() - 1;
     setup.hosts[host].vsctl(&["set", "Open_vSwitch", ".", "external_ids:asterism-fence=nonsense"]);
     let message = setup.exits(8, "host add p1/b --ovsdb $OVSDB2 --transport storage=10.20.1.2");
-    assert!(message.contains("but not programmed: host p1/b is blocked: its fence is invalid"), "{message}");
+    assert!(
+        message.contains("but not programmed: host p1/b is blocked: its mark of ownership is invalid"),
+        "{message}"
+    );
 });

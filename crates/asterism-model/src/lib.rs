@@ -57,7 +57,7 @@ pub use base::{
     address::{AddressError, HostPort, Machine},
     backoff::Backoff,
     endpoint::OvsdbEndpoint,
-    error_text::chain,
+    error_text::{chain, without_error_numbers},
     id::{ClusterId, DirectoryId, HostId, NetworkId, NodeId, PoolId, RowUuid, SessionId, XapiUuid},
     name::{Name, NameError, TransportName},
     ovs_version::OvsVersion,

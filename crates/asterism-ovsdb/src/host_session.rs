@@ -108,7 +108,7 @@ pub enum SessionError {
         #[source]
         source: MonitorError,
     },
-    #[error("OVSDB sent an invalid response to a transaction: {reason}")]
+    #[error("OVSDB sent an invalid response to a change: {reason}")]
     Nonsense { reason: String },
     #[error("the OVSDB session ended")]
     Ended {
@@ -139,19 +139,19 @@ pub struct Claimed {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ClaimError {
     /// Another controller uses the host, or may use it, as the stored fence shows.
-    #[error("the host refused the claim")]
+    #[error("the host refused this leader")]
     Refused {
         #[source]
         source: FenceRefusal,
     },
     /// Nothing was sent.
-    #[error("the host was not claimed: {reason}")]
+    #[error("the host was not taken over: {reason}")]
     NotSent { reason: String },
     /// The claim may have succeeded. Repeating it is harmless.
-    #[error("the outcome of the claim is unknown: {reason}")]
+    #[error("it is unknown whether the host accepts this leader: {reason}")]
     Unknown { reason: String },
     /// The server refused for its own reason.
-    #[error("the host was not claimed: {reason}")]
+    #[error("the host was not taken over: {reason}")]
     Rejected { reason: String },
 }
 

@@ -63,10 +63,10 @@ impl Pictures {
                 format!("not connected (attempt {attempt}): {}", chain(error))
             }
             SessionState::Waiting(WaitingFor::RootRow) => {
-                "its database has no row in table Open_vSwitch: run `ovs-vsctl init` there".to_owned()
+                "its database is not initialised: run `ovs-vsctl init` there".to_owned()
             }
             SessionState::Waiting(WaitingFor::LateAnswer) => {
-                "an earlier transaction has no answer yet and may still be applied".to_owned()
+                "an earlier change has no answer yet and may still be applied".to_owned()
             }
             SessionState::Waiting(WaitingFor::Admission) => "it has not been read yet".to_owned(),
             SessionState::Connected { .. } => "busy".to_owned(),

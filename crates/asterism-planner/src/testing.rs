@@ -73,7 +73,7 @@ fn host_evidence(line: &str) -> (HostId, HostEvidence) {
     match words[3..] {
         [] => {}
         ["halted"] => host.is_down_in_pool = true,
-        ["blocked"] => host.blocked = Some("claimed by another cluster".into()),
+        ["blocked"] => host.blocked = Some("managed by another cluster".into()),
         ["name-taken"] => {
             host.blocked_networks = [(NetworkId(1), "the bridge name ast1 is taken".into())].into()
         }

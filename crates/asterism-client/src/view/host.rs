@@ -49,7 +49,7 @@ impl HostStatusView {
     /// A short summary of whether the host matches its target.
     fn target_word(&self) -> String {
         match self.target.as_str() {
-            "differs" => format!("{} off", counted(self.pending_rows, "row")),
+            "differs" => counted(self.pending_rows, "difference"),
             other => other.to_owned(),
         }
     }

@@ -208,7 +208,7 @@ fn step(progress: &v1::Progress) -> String {
     }
     let mut line = format!("{} of {} hosts", progress.hosts_reached, progress.hosts);
     if !progress.planner.is_empty() {
-        let _ = write!(line, "; planner: {}", progress.planner);
+        let _ = write!(line, "; {}", progress.planner);
     }
     let waiting_for: Vec<String> = progress
         .waiting_for
@@ -252,9 +252,7 @@ mod tests {
             planner: "electing".into(),
             ..Default::default()
         };
-        expect![
-            "3 of 9 hosts; planner: electing; waiting for p1/a (connecting), p1/b, p1/c, p2/a and 2 more"
-        ]
-        .assert_eq(&line(&progress));
+        expect!["3 of 9 hosts; electing; waiting for p1/a (connecting), p1/b, p1/c, p2/a and 2 more"]
+            .assert_eq(&line(&progress));
     }
 }

@@ -17,5 +17,19 @@ pub fn chain(error: &dyn Error) -> String {
         }
         cause = error.source();
     }
-    text
+    without_error_numbers(&text)
+}
+
+/// Removes each ` (os error 111)`. The words before it say the same.
+pub fn without_error_numbers(text: &str) -> String {
+    const START: &str = " (os error ";
+    let mut parts = text.split(START);
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        match part.trim_start_matches(|char: char| char.is_ascii_digit()).strip_prefix(')') {
+            Some(rest) => plain += rest,
+            None => plain.extend([START, part]),
+        }
+    }
+    plain
 }

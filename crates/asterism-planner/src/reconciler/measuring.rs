@@ -283,7 +283,7 @@ fn obstacle(picture: &ObservedHost, key: Vni, kinds: &BTreeSet<TunnelKind>) -> O
     if version < Some(OvsVersion::OLDEST) || picture.lacks_protected_ports {
         Some("its Open vSwitch is too old")
     } else if names.any(|name| picture.foreign_names.contains(&name) || is_misplaced(&name)) {
-        Some("another row has the name of the bridge for test packets, or of a port of it")
+        Some("another object has the name of the bridge for test packets, or of a port of it")
     } else if picture.foreign_tunnels.iter().any(|tunnel| tunnel.key == Some(key)) {
         Some("a tunnel of other software has the key of test packets")
     } else {

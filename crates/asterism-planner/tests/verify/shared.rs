@@ -84,7 +84,7 @@ fn missing_and_wrong_links_are_one_problem_of_their_networks() {
     let all = faults(&world, None);
     expect![[r#"
         Broken: network green and 1 other network: the patch ports to the shared tunnels are wrong on p/c
-        Degraded: p/c: 6 rows differ from the target"#]]
+        Degraded: p/c: 6 settings differ from the target"#]]
     .assert_eq(&texts(&all));
     assert!(all[0].is_local && all[0].networks().eq([GREEN, RED]));
     assert!(faults(&world, Some(GREEN))[0].text.contains("missing"));

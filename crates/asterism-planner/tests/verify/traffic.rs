@@ -106,8 +106,8 @@ fn a_protected_port_of_a_vm_is_reported_where_the_uplink_is_protected() {
         &world,
         expect![[r#"
         1 networks, 6 hosts, 10 links
-        Degraded FramesLost: `protected=true` keeps frames of port v1 on p1/a from the host's uplink
-        Degraded FramesLost: `protected=true` keeps frames of port v1 on p1/c from the host's uplink
+        Degraded FramesLost: `protected=true` keeps frames of port v1 on p1/a from other hosts
+        Degraded FramesLost: `protected=true` keeps frames of port v1 on p1/c from other hosts
     "#]],
     );
 }

@@ -284,7 +284,7 @@ async fn forward_state(
                 Event::Queued { host }
             }
             SessionState::Waiting(WaitingFor::RootRow) => {
-                let why = "its OVSDB has no row in Open_vSwitch: run `ovs-vsctl init` there".to_owned();
+                let why = "its OVSDB is not initialised: run `ovs-vsctl init` there".to_owned();
                 Event::SessionLost { host, why }
             }
             SessionState::Waiting(WaitingFor::LateAnswer) => {

@@ -89,10 +89,10 @@ fn hosts_for_people() {
         Format::Table,
         &hosts(),
         expect![[r#"
-            HOST  STATE    OVSDB               TRANSPORTS         SESSION    TARGET      TUNNELS  REMARK
-            p1/a  enabled  tcp:10.10.1.1:6640  storage=10.20.1.1  connected  reached     2/2      -
-            p1/b  enabled  tcp:10.10.1.1:6640  storage=10.20.1.1  lost       3 rows off  0/0      the next attempt; connection refused
-            p1/c  drained  tcp:10.10.1.1:6640  storage=10.20.1.1  -          -           -        -
+            HOST  STATE    OVSDB               TRANSPORTS         SESSION    TARGET         TUNNELS  REMARK
+            p1/a  enabled  tcp:10.10.1.1:6640  storage=10.20.1.1  connected  reached        2/2      -
+            p1/b  enabled  tcp:10.10.1.1:6640  storage=10.20.1.1  lost       3 differences  0/0      the next attempt; connection refused
+            p1/c  drained  tcp:10.10.1.1:6640  storage=10.20.1.1  -          -              -        -
         "#]],
     );
     check_item(
@@ -118,7 +118,7 @@ fn hosts_for_people() {
               last error:      connection refused
               phase:           disconnected
               waiting for:     the next attempt
-              target:          3 rows off
+              target:          3 differences
               fence:           -
               Open vSwitch:    -
               IPsec daemon:    -

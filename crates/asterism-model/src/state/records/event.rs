@@ -378,7 +378,7 @@ impl fmt::Display for EventKind {
                 write!(f, "host {pool}/{host} has active-backup bonds")
             }
             Self::HostUplinksChanged { pool, host, uplinks: Uplinks::One } => {
-                write!(f, "host {pool}/{host} has no active-backup bonds: one uplink in each network")
+                write!(f, "host {pool}/{host} has no active-backup bonds, and so no backup tunnels")
             }
             Self::HostGuardChanged { pool, host, guard: Guard::Present } => {
                 write!(f, "host {pool}/{host} has an active IPsec guard: it can join encrypted networks")
@@ -465,7 +465,7 @@ impl fmt::Display for EventKind {
                 evidence.iter().try_for_each(|evidence| write!(f, ": {evidence}"))
             }
             Self::StandbyChosen { network, pool, from, to } => {
-                let change = role_text::change("standby", from.as_ref(), to.as_ref(), None);
+                let change = role_text::change(role_text::STANDBY, from.as_ref(), to.as_ref(), None);
                 write!(f, "network {network}, pool {pool}: {change}")
             }
             Self::CenterMoveBegun { network, pool, to, cause } => {

@@ -6,6 +6,7 @@ use std::fmt::Display;
 use crate::{base::name::Name, state::networks::topology::Cause};
 
 pub const POOL_CENTER: &str = "pool-center";
+pub const STANDBY: &str = "standby";
 
 /// Words a completed change: `h2 replaces h1 as star-center, because h1 failed`.
 pub fn change(role: &str, from: Option<&Name>, to: Option<&Name>, cause: Option<Cause>) -> String {
@@ -13,6 +14,8 @@ pub fn change(role: &str, from: Option<&Name>, to: Option<&Name>, cause: Option<
         (Some(from), Some(to)) => {
             format!("{to} replaces {from} as {role}{}", reason(role, from.as_str(), to.as_str(), cause))
         }
+        // The choice is no proof that it works. It may be a center that has just failed, and still answers.
+        (None, Some(to)) if role == STANDBY => format!("{to} is to serve as {role} once its tunnels are up"),
         (None, Some(to)) => format!("{to} is the {role}"),
         (Some(from), None) => format!("{from} is no longer the {role}, and there is no other"),
         (None, None) => format!("there is no {role}"),

@@ -269,12 +269,12 @@ impl Inspector<'_> {
         let rows = found.diff.len();
         if rows > 0 {
             let (severity, kind, [one, several]) = if self.is_worked_on(id) {
-                (Severity::Note, Kind::Changing, ["row is being changed", "rows are being changed"])
+                (Severity::Note, Kind::Changing, ["setting is being changed", "settings are being changed"])
             } else {
                 (
                     Severity::Degraded,
                     Kind::Drift,
-                    ["row differs from the target", "rows differ from the target"],
+                    ["setting differs from the target", "settings differ from the target"],
                 )
             };
             let word = if rows == 1 { one } else { several };
@@ -338,7 +338,8 @@ impl Inspector<'_> {
         }
         for host in targets.members().of_network(network) {
             if has_stars && network.resilience == Resilience::Dual && host.uplinks == Uplinks::One {
-                let text = format!("network {name}: {} cannot bond: it has one uplink", self.label(host.id));
+                let text =
+                    format!("network {name}: {} cannot bond: it has no backup tunnel", self.label(host.id));
                 self.report(Severity::Note, Kind::OneUplink, place.at(host.id), text);
             }
         }

@@ -212,10 +212,8 @@ impl Inspector<'_> {
         let protected = self.running_guests(place.host, bridge).filter(|(_, guest)| guest.is_protected);
         let ports: Vec<&str> = protected.map(|(port, _)| port.as_str()).collect();
         if !ports.is_empty() {
-            let text = format!(
-                "`protected=true` keeps frames of {} from the host's uplink",
-                name_ports(&ports, label)
-            );
+            let text =
+                format!("`protected=true` keeps frames of {} from other hosts", name_ports(&ports, label));
             let remedy = format!("run `ovs-vsctl set port PORT protected=false` on {label}");
             self.report_ports(Harm::Loss, &ports, place, text, remedy);
         }

@@ -49,7 +49,7 @@ pub enum Obstacle {
     UsedByHost { interface: String },
     #[error("bridge {bridge} would accept guests' BPDUs; turn off its spanning tree and `forward-bpdu`")]
     AcceptsBpdus { bridge: String },
-    #[error("the interface name {name} is taken by a row that is not Asterism's")]
+    #[error("the interface name {name} is taken by an object that is not Asterism's")]
     NameTaken { name: String },
     #[error("its Open vSwitch is too old for shared tunnels")]
     NoQinq,

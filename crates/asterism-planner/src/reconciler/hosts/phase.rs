@@ -32,10 +32,10 @@ impl Phase {
     pub(crate) fn deadline(&self) -> Option<(Tick, &'static str)> {
         match self {
             Self::Disconnected | Self::Blocked { .. } | Self::Ready { .. } => None,
-            Self::Unclaimed { not_before } => Some((*not_before, "pause before a claim")),
-            Self::Claiming { deadline, .. } => Some((*deadline, "answer to a claim")),
-            Self::InFlight { deadline, .. } => Some((*deadline, "answer to a transaction")),
-            Self::Looking { deadline, .. } => Some((*deadline, "host update after a transaction")),
+            Self::Unclaimed { not_before } => Some((*not_before, "pause before a new attempt")),
+            Self::Claiming { deadline, .. } => Some((*deadline, "first answer")),
+            Self::InFlight { deadline, .. } => Some((*deadline, "answer to a change")),
+            Self::Looking { deadline, .. } => Some((*deadline, "host update after a change")),
             Self::BackingOff { until, .. } => Some((*until, "pause after a refusal")),
         }
     }

@@ -44,7 +44,7 @@ pub struct Difference {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum Conflict {
     /// A foreign row has the name of the network's bridge, so the host can't carry the network.
-    #[error("the bridge name {name} is taken by a row that is not Asterism's; rename or remove that row")]
+    #[error("the bridge name {name} is taken by an object that is not Asterism's; rename or remove it")]
     BridgeNameTaken { network: NetworkId, name: String },
     /// The host's pool has not created the bridge, so the host can't carry the network yet.
     #[error("bridge {name} is missing: its pool has not connected the host to the network yet")]
@@ -68,7 +68,7 @@ pub enum Conflict {
     )]
     /// The switch is too old for firewalls. The host carries the network without rules.
     NoFirewall { network: NetworkId, name: String },
-    #[error("the interface name {name} is taken by a row that is not Asterism's; rename or remove that row")]
+    #[error("the interface name {name} is taken by an object that is not Asterism's; rename or remove it")]
     InterfaceNameTaken { network: NetworkId, name: String },
     #[error(
         "bridge {name} no longer belongs to a network, and stays while it has {foreign_ports} ports that are not \

@@ -346,7 +346,7 @@ fn a_bridge_that_others_use_under_our_name_and_a_wrong_key_is_a_conflict() {
         expect![[r#"
             - at1-2 on ast1
             - at1-3 on ast1
-            ! the bridge name ast1 is taken by a row that is not Asterism's; rename or remove that row
+            ! the bridge name ast1 is taken by an object that is not Asterism's; rename or remove it
             ! bridge ast1 no longer belongs to a network, and stays while it has 1 ports that are not Asterism's
         "#]],
     );
@@ -360,7 +360,7 @@ fn a_foreign_row_that_has_our_name_is_a_conflict_and_left_alone() {
             rows.foreign_names.insert("ast1".into());
         },
         expect![[r#"
-            ! the bridge name ast1 is taken by a row that is not Asterism's; rename or remove that row
+            ! the bridge name ast1 is taken by an object that is not Asterism's; rename or remove it
         "#]],
     );
     check(
@@ -369,7 +369,7 @@ fn a_foreign_row_that_has_our_name_is_a_conflict_and_left_alone() {
             rows.foreign_names.insert("at1-3".into());
         },
         expect![[r#"
-            ! the interface name at1-3 is taken by a row that is not Asterism's; rename or remove that row
+            ! the interface name at1-3 is taken by an object that is not Asterism's; rename or remove it
         "#]],
     );
 }

@@ -123,8 +123,8 @@ pub fn waiting_for(state: &NetworkState, lane: &LaneStatus) -> String {
             }
         }
         Phase::BackingOff { .. } | Phase::Unclaimed { .. } => reasons.extend(lane.last_error.clone()),
-        Phase::Claiming { .. } => reasons.push("the answer to a claim".into()),
-        Phase::InFlight { .. } => reasons.push("the answer to a transaction".into()),
+        Phase::Claiming { .. } => reasons.push("its first answer".into()),
+        Phase::InFlight { .. } => reasons.push("its answer to a change".into()),
         Phase::Looking { .. } => reasons.push("the host to show the applied changes".into()),
         Phase::Ready { .. } => {}
     }
@@ -156,7 +156,7 @@ pub fn waiting_for(state: &NetworkState, lane: &LaneStatus) -> String {
         ));
     }
     for (network, hosts) in &lane.postponed.steered {
-        reasons.push(format!("network {}: a change of uplinks at {}", name(network), labels(hosts)));
+        reasons.push(format!("network {}: a change of path at {}", name(network), labels(hosts)));
     }
     reasons.extend(lane.conflicts.iter().cloned());
     reasons.join("; ")

@@ -356,9 +356,9 @@ impl Lane {
                 self.unclaim(now + settings.shortest_pause);
             }
             ClaimOutcome::Refused(stored) => self.block(match stored {
-                StoredFence::Present(fence) => format!("claimed by another cluster, {}", fence.cluster),
-                StoredFence::Malformed(text) => format!("its fence is invalid: `{text}`"),
-                StoredFence::Absent => "it refused the claim".into(),
+                StoredFence::Present(fence) => format!("managed by another cluster, {}", fence.cluster),
+                StoredFence::Malformed(text) => format!("its mark of ownership is invalid: `{text}`"),
+                StoredFence::Absent => "it refused this leader".into(),
             }),
             ClaimOutcome::Unknown(why) => {
                 self.last_error = Some(why);

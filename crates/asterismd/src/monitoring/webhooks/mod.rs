@@ -16,7 +16,7 @@ use asterism_model::{
 use tokio::{
     sync::watch,
     task::{AbortHandle, JoinSet},
-    time::sleep,
+    time::{Instant, sleep},
 };
 use tracing::{debug, warn};
 
@@ -37,6 +37,10 @@ const PACE: Duration = Duration::from_secs(1);
 const RETRY: Backoff = Backoff { first: PACE, longest: Duration::from_secs(60) };
 /// So many failures in a row raise an alarm.
 const FAILING: u32 = 3;
+/// A receiver that asks for such a pause raises the alarm at once. Shorter pauses are the usual rate limits.
+const LONG_PAUSE: Duration = Duration::from_secs(10);
+/// A connection that takes this long has lost its first packet, which TCP repeats after a second.
+const LATE_CONNECTION: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
 pub struct Courier {
@@ -92,37 +96,65 @@ impl Courier {
     }
 
     async fn serve(self, name: Name) {
-        let Consensus { node, clock, .. } = &self.consensus;
-        let (mut own, mut accepted, mut failures) = (OwnAlarm::new(*node), None, 0_u32);
+        let (mut own, mut accepted, mut failures) = (OwnAlarm::new(self.consensus.node), None, 0_u32);
         loop {
             let Some(webhook) = self.consensus.state().webhooks().get(&name).cloned() else { return };
-            if self.consensus.replica.removed_by().is_some() {
-                own.withdraw(clock);
-            } else if self.consensus.status().member(*node).is_some() {
-                own.follow(*self.isolation.borrow(), self.consensus.status().hung_disks(), clock);
-            }
+            self.follow(&mut own);
             let result = if own.unsent.is_empty() {
                 self.deliver(&name, &webhook, &mut accepted).await
             } else {
-                self.send(&webhook.receiver, &own.unsent, 0).await.map(|done| drop(own.unsent.drain(..done)))
+                self.deliver_own(&webhook.receiver, &mut own, failures > 0).await
             };
             failures = if result.is_ok() { 0 } else { failures.saturating_add(1) };
-            if let (Err(error), 1) = (&result, failures) {
-                warn!(webhook = %name, error = error.why, "a webhook fails; retrying");
+            let Err(Undelivered { why, retry_after, .. }) = result else {
+                sleep(RETRY.pause(0, 0)).await;
+                continue;
+            };
+            if failures == 1 {
+                warn!(webhook = %name, error = why, "a webhook fails; retrying");
             }
-            if let (FAILING.., None, Some(epoch)) = (failures, &webhook.error, self.epoch()) {
-                let through = webhook.delivered + 1;
-                self.record(Delivery {
-                    epoch,
-                    webhook: name.clone(),
-                    through,
-                    missed: 0,
-                    error: result.as_ref().err().map(|it| it.why.clone()),
-                })
-                .await;
+            let is_news = match &webhook.error {
+                shown if retry_after >= LONG_PAUSE => shown.as_ref() != Some(&why),
+                shown => shown.is_none() && failures >= FAILING,
+            };
+            if let Some(epoch) = self.epoch().filter(|_| is_news) {
+                let (webhook, through) = (name.clone(), webhook.delivered + 1);
+                self.record(Delivery { epoch, webhook, through, missed: 0, error: Some(why) }).await;
             }
-            sleep(RETRY.pause(failures, 0).max(result.err().unwrap_or_default().retry_after)).await;
+            sleep(RETRY.pause(failures, 0).max(retry_after)).await;
         }
+    }
+
+    fn follow(&self, own: &mut OwnAlarm) {
+        let Consensus { node, clock, replica, .. } = &self.consensus;
+        if replica.removed_by().is_some() {
+            own.end(clock.wall(), clock);
+        } else if self.consensus.status().member(*node).is_some() {
+            own.follow(*self.isolation.borrow(), self.consensus.status().hung_disks(), clock);
+        }
+    }
+
+    /// A receiver that can be reached again is a sign that this controller's own link has returned. The other
+    /// controllers then get time to answer too, before anybody is paged.
+    async fn deliver_own(
+        &self,
+        receiver: &Receiver,
+        own: &mut OwnAlarm,
+        has_failed: bool,
+    ) -> Result<(), Undelivered> {
+        if own.is_untold() {
+            let start = Instant::now();
+            self.url(receiver)?.reach().await?;
+            if has_failed || start.elapsed() >= LATE_CONNECTION {
+                sleep(own_alarm::AFTER).await;
+            }
+            self.follow(own);
+        }
+        if own.unsent.is_empty() {
+            return Ok(());
+        }
+        let result = self.send(receiver, &own.unsent, 0).await;
+        own.record(result)
     }
 
     /// `accepted` is the last message that the receiver took. It is not posted again while the log fails.

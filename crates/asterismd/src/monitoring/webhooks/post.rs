@@ -20,6 +20,7 @@ use openssl::{
 };
 use tokio::{
     io::{AsyncRead, AsyncWrite},
+    net::TcpStream,
     time::timeout,
 };
 use tokio_openssl::SslStream;
@@ -29,8 +30,8 @@ use crate::{base::busy::run_blocking, keys::secrets::Secret};
 
 const DEADLINE: Duration = Duration::from_secs(10);
 const MAX_URL: usize = 2048;
-/// A wrong header must not stop a webhook for days.
-const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(3600);
+/// Alarms must not wait for a wrong header. Discord's URL without a version gives milliseconds there.
+const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(60);
 /// The statuses with which receivers and their filters refuse a body, and may accept another.
 const REFUSALS: [u16; 6] = [400, 403, 406, 413, 415, 422];
 
@@ -40,7 +41,9 @@ pub struct Undelivered {
     pub why: String,
     /// Whether its content may be the reason.
     pub is_refused: bool,
-    /// The least pause that the receiver asks for.
+    /// Whether the receiver has answered, and so has certainly not taken the message.
+    pub is_answer: bool,
+    /// The pause that the receiver asks for, up to a minute.
     pub retry_after: Duration,
 }
 
@@ -114,20 +117,32 @@ impl Url {
         }
         let retry_after = header.and_then(|value| retry_after(value.to_str().ok()?, now));
         let is_refused = retry_after.is_none() && REFUSALS.contains(&status.as_u16());
+        let pause = retry_after.map(|pause| format!(", and asks for a pause; messages wait for {pause:.0?}"));
         Err(Undelivered {
-            why: format!("it answers {status}"),
+            why: format!("it answers {status}{}", pause.unwrap_or_default()),
             is_refused,
+            is_answer: true,
             retry_after: retry_after.unwrap_or_default(),
         })
     }
 
-    async fn send(&self, request: Request<String>) -> Result<Response<()>, String> {
+    /// Succeeds if the server accepts a connection. Nothing is sent.
+    pub async fn reach(&self) -> Result<(), Undelivered> {
+        let connected = timeout(DEADLINE, self.connect()).await;
+        Ok(connected.map_err(|_| format!("no answer within {DEADLINE:?}"))?.map(drop)?)
+    }
+
+    async fn connect(&self) -> Result<TcpStream, String> {
         // It tries IPv6 and IPv4 side by side, and shares the time among the addresses of each.
         let mut connector = HttpConnector::new();
         connector.enforce_http(false);
         connector.set_connect_timeout(Some(DEADLINE));
         let stream = connector.oneshot(self.uri.clone()).await;
-        let stream = stream.map_err(|error| format!("no connection: {}", chain(&error)))?.into_inner();
+        Ok(stream.map_err(|error| format!("no connection: {}", chain(&error)))?.into_inner())
+    }
+
+    async fn send(&self, request: Request<String>) -> Result<Response<()>, String> {
+        let stream = self.connect().await?;
         if !self.is_tls {
             return exchange(stream, request).await;
         }
@@ -183,9 +198,9 @@ mod tests {
 
     #[test]
     fn retry_after_has_seconds_or_a_date_and_a_limit() {
-        let values = ["30", "0.5", "Thu, 01 Jan 1970 00:01:00 GMT", "99999", "-1", "NaN", "soon"];
+        let values = ["30", "0.5", "Thu, 01 Jan 1970 00:01:00 GMT", "1500", "-1", "NaN", "soon"];
         let pauses = values.map(|value| retry_after(value, Timestamp(15_000)).map(|it| it.as_millis()));
-        assert_eq!(pauses, [Some(30_000), Some(500), Some(45_000), Some(3_600_000), None, None, None]);
+        assert_eq!(pauses, [Some(30_000), Some(500), Some(45_000), Some(60_000), None, None, None]);
     }
 
     #[test]

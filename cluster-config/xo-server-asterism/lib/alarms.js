@@ -57,8 +57,9 @@ function ownAlarm(what) {
 function titleOf({ severity, about, what, vms = [] }) {
   const names = [...new Set(vms.map((vm) => vm.name))];
   const more = names.length > NAMED_VMS ? ` and ${names.length - NAMED_VMS} more` : "";
-  const affected = names.length > 0 ? `; affected VMs: ${names.slice(0, NAMED_VMS).join(", ")}${more}` : "";
-  return [severity, about, what].filter(Boolean).join(": ") + affected;
+  const affected = names.length > 0 ? `affected VMs: ${names.slice(0, NAMED_VMS).join(", ")}${more}; ` : "";
+  const cause = what.startsWith(`${about} `) ? what : [about, what].filter(Boolean).join(": ");
+  return [severity, affected + cause].filter(Boolean).join(": ");
 }
 
 /** An alarm is news for its severity, and for each of its VMs. @param {Alarm} alarm */

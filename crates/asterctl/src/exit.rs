@@ -33,7 +33,8 @@ Exit codes:
      pool vif-map: an interface has no network in the other pool;
      pki show: a certificate is not valid
   10  --dry-run: changes are pending
-  130  interrupted by Ctrl-C; the message says what continues in the background";
+  130  interrupted by Ctrl-C; the message says what continues in the background
+`check -o nagios` has the codes of Nagios instead: 0 ok, 1 warning, 2 critical, 3 unknown or any error.";
 
 /// A failure that has an exit code of its own.
 #[derive(Debug)]

@@ -16,6 +16,7 @@ mod context;
 mod exit;
 mod files;
 mod help;
+mod nagios;
 mod output;
 mod proxy;
 mod remarks;
@@ -32,15 +33,17 @@ use cli::Cli;
 
 fn main() -> ExitCode {
     let words = help::reordered(std::env::args_os().collect());
-    let matches = help::command(&words)
-        .try_get_matches_from(words)
-        .unwrap_or_else(|error| exit::refuse_arguments(&error));
-    let as_json = output::is_json(&matches);
+    let matches = match help::command(&words).try_get_matches_from(&words) {
+        Ok(matches) => matches,
+        Err(error) if error.use_stderr() && nagios::is_asked_for(&words) => return nagios::refuse(&error),
+        Err(error) => exit::refuse_arguments(&error),
+    };
     let mut cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| exit::refuse_arguments(&error));
     cli.connection.drop_overridden_variables(&matches);
     match run(cli) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => exit::report(&error, as_json),
+        Err(error) if output::is_selected(&matches, "nagios") => nagios::report(&error),
+        Err(error) => exit::report(&error, output::is_selected(&matches, "json")),
     }
 }
 

@@ -142,6 +142,17 @@ test!(slow_no_refused_message_blocks_later_ones_and_a_receiver_gets_its_pause, |
     assert!(!setup.ok("events").contains("not delivered"));
 });
 
+test!(slow_a_long_pause_of_a_receiver_is_shown_at_once_and_lasts_a_minute, |setup| {
+    let discord = Receiver::start();
+    set(&setup, 0, "discord", &discord.url);
+    discord.answer_with(|_| "429 \r\nretry-after: 1500".into());
+    setup.add_pool("p1", &["a", "b"]);
+    setup.hosts[0].kill();
+    let error = "it answers 429 Too Many Requests, and asks for a pause; messages wait for 60s";
+    until_true("the pause is shown", || setup.ok("webhook list").contains(error)).await;
+    has(&setup.exits(8, "check webhooks"), error);
+});
+
 /// Controller 1 leads.
 async fn three(receiver: &Receiver) -> Setup {
     let cluster = Cluster::start(3, &format!("{}snapshots.every = \"1s\"", pool::SETTINGS)).await;
@@ -211,9 +222,11 @@ async fn slow_alarms_reach_a_webhook_although_the_leader_is_killed() {
         "account_refused:pool/x2",
         "webhook_failing:webhook/chat",
         "controller_down:controller/1",
-        "quorum_at_risk:cluster",
     ];
     setup.cluster.event("alarms are not delivered: it answers 503").await;
+    // A controller that fails together with a pool would be listed under the pool's alarm.
+    until_true("the pool has its alarm", || setup.ok("alarm list").contains("pool_unreachable:pool/p3"))
+        .await;
     setup.cluster.kill(1);
     receiver.answer(200);
     let began = told(&setup, &receiver, "alarm_began", &ids).await;
@@ -258,6 +271,30 @@ async fn slow_a_lost_quorum_is_posted_at_once_and_recorded_afterwards() {
         (index().await == before).then_some(()).ok_or("it grows")
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn slow_a_controller_drops_its_own_alarm_if_that_has_ended_before_it_could_be_posted() {
+    let receiver = Receiver::start();
+    let mut setup = three(&receiver).await;
+    setup.ok("webhook test chat");
+    let (refused, refusals) = std::sync::mpsc::channel();
+    receiver.answer_with(move |body| {
+        drop(refused.send(body.to_owned()));
+        "503".into()
+    });
+    [1, 3].into_iter().for_each(|node| setup.cluster.kill(node));
+    until_true("the survivor tries", || refusals.try_iter().any(|it| it.contains("it has no quorum"))).await;
+    setup.cluster.spawn(3);
+    setup.cluster.event("resolved after").await;
+    until_true("the survivor leads", || {
+        setup.run(&format!("leader transfer 2 --endpoints {}", setup.cluster.addresses[&2])).status.success()
+    })
+    .await;
+    receiver.answer(200);
+    // A controller posts its own events before those of the log.
+    until("the loss is told", async || receiver.find("alarm_ended", &["no_quorum:cluster"])).await;
+    assert_eq!(receiver.find("alarm_began", &["no_quorum:controller"]).ok(), None);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

@@ -6,6 +6,8 @@ use asterism_api::v1;
 use asterism_rig::{Fault, pool::PASSWORD, until_true};
 use expect_test::expect;
 
+use crate::setup::Setup;
+
 test!(health_goes_through_the_log_or_says_that_there_is_no_quorum, |setup| {
     assert!(setup.ok("health").starts_with("healthy: controller 1 committed entry"));
     setup.relay.fail(vec![Fault::no_quorum(); 50]);
@@ -23,7 +25,7 @@ test!(checks_end_with_the_code_of_the_worst, |setup| {
         quorum-critical  ok      -
 
         SEVERITY  ABOUT    WHAT
-        note      cluster  one voter tolerates no failure
+        note      cluster  one voter tolerates no failure; do: run three controllers
         $ doctor
         note  cluster: one voter tolerates no failure
             do: run three controllers
@@ -35,6 +37,38 @@ test!(checks_end_with_the_code_of_the_worst, |setup| {
         ! For more information, try '--help'.
         exit 2
     "#]]);
+});
+
+test!(nagios_gets_its_own_exit_codes_and_one_first_line_for_each_outcome, |setup| {
+    let first_line = |setup: &Setup, words: &str| {
+        let output = setup.run(words);
+        let text = String::from_utf8(output.stdout).unwrap();
+        format!("{} {}", output.status.code().unwrap(), text.lines().next().unwrap_or_default())
+    };
+    let starts = |setup: &Setup, words: &str, start: &str| first_line(setup, words).starts_with(start);
+    assert_eq!(first_line(&setup, "check disk -o nagios"), "0 ASTERISM OK - nothing is wrong");
+    for wrong in ["check weather -o nagios", "-o nagios check", "check all --output=nagios --timeout x"] {
+        assert!(starts(&setup, wrong, "3 ASTERISM UNKNOWN - error: "), "{}", first_line(&setup, wrong));
+    }
+    for other in ["doctor", "verify", "pool check p1"] {
+        assert!(
+            setup.exits(2, &format!("{other} -o nagios")).contains("[possible values: table, json, yaml]")
+        );
+    }
+    setup.add_pool("p1", &["a", "b"]);
+    setup.add_pool("p2", &["c"]);
+    setup.ok("network create blue --pool p2");
+    setup.attach(2, "ast1", "web").await;
+    for (host, start) in [
+        (0, "1 ASTERISM WARNING - host p1/a: its OVSDB does not answer"),
+        (2, "2 ASTERISM CRITICAL - affected VMs: web (blue); host p2/c: its OVSDB does not answer"),
+    ] {
+        setup.hosts[host].kill();
+        until_true(start, || starts(&setup, "check all -o nagios", start)).await;
+    }
+    assert!(!setup.exits(9, "doctor").contains("os error"));
+    setup.cluster.kill(1);
+    assert!(starts(&setup, "check all -o nagios --endpoints $NODE --timeout 200ms", "3 ASTERISM UNKNOWN - "));
 });
 
 test!(a_bundle_holds_all_that_helps_and_no_secret, |setup| {
@@ -110,7 +144,7 @@ test!(the_exit_code_of_verify_follows_the_severity, |setup| {
     setup.check(expect![[r#"
         $ verify
         SEVERITY  NETWORK  WHERE  WHAT
-        broken    -        p1/a   p1/a: its OVSDB does not answer, and no tunnel to it is up ([..])
+        broken    -        p1/a   p1/a: its OVSDB does not answer, and no tunnel to it is up ([..]); do: check that p1/a is up [..]
         there are problems: 1 broken, 0 degraded, 0 coming up, 0 notes; checked 1 network, 1 host, 0 links
         exit 9
     "#]]);

@@ -33,7 +33,7 @@ fn basic_a_drain_avoids_a_standby_that_drops_large_packets() {
         lab.ctl("host drain p1/h1 --yes --wait verified")?;
         wait_for_output(&lab, "topology blue", 0, "★ p1/h3")?;
         let fault = "p1/h2: it drops large packets: the largest MTU that passes is 1350";
-        assert!(wait_for_output(&lab, "verify", 9, fault)?.contains("affected VMs: vm-blue-p1h2\n"));
+        assert!(wait_for_output(&lab, "verify", 9, fault)?.contains("affected VMs: vm-blue-p1h2; "));
         assert!(
             wait_for_output(&lab, "trace vm-blue-p1h2 vm-blue-p1h3", 9, "MTU 1350 passes")?.contains(fault)
         );

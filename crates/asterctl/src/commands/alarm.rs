@@ -58,7 +58,7 @@ pub struct List {
 /// Keep an alarm from the webhooks for a time.
 ///
 /// It stays in `doctor`, `status` and `events`. It is posted again if it becomes critical, gains a VM, or
-/// outlasts the silence.
+/// outlasts the silence. A repair that lasts ten minutes ends the silence.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

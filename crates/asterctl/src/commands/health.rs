@@ -9,7 +9,7 @@ use crate::{
     context::Context,
     exit::Problem,
     health::{Check, Severity, examine},
-    output::{self, Format, OutputArgs},
+    output::{self, CheckFormat, Format, OutputArgs},
     view::{diagnosis::DiagnosisView, overview::OverviewView, probe::ProbeView},
 };
 
@@ -41,7 +41,7 @@ impl Status {
 /// Run some or all of the checks of `doctor`, for monitoring.
 ///
 /// Exit code 0: no problems, or only notes. 8: warnings. 9: critical. 5: no controller answers, or the result
-/// is unknown, for example without a leader.
+/// is unknown, for example without a leader. With `-o nagios`, these are 0, 1, 2 and 3, and any error is 3.
 #[derive(Debug, Args)]
 #[command(
     name = "check",
@@ -49,6 +49,7 @@ impl Status {
 Examples:
   asterctl check all
   asterctl check quorum-critical
+  asterctl check all -o nagios
   asterctl check certs disk clock -o json | jq -r '.symptoms[].what'"
 )]
 pub struct CheckCluster {
@@ -56,8 +57,9 @@ pub struct CheckCluster {
     #[arg(value_name = "CHECK", required = true, value_enum)]
     checks: Vec<CheckArg>,
 
-    #[command(flatten)]
-    output: OutputArgs,
+    /// Output format
+    #[arg(short, long, value_name = "FORMAT", value_enum, default_value_t = CheckFormat::Table)]
+    output: CheckFormat,
 }
 
 /// A check, or all of them.
@@ -96,7 +98,16 @@ impl CheckCluster {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         let facts = context.facts().await?;
         let view = DiagnosisView::of(&wanted(&self.checks), examine(&facts));
-        output::data(&output::item(self.output.output, None, &view)?)?;
+        let format = match self.output {
+            CheckFormat::Table => Format::Table,
+            CheckFormat::Json => Format::Json,
+            CheckFormat::Yaml => Format::Yaml,
+            CheckFormat::Nagios => {
+                output::data(&view.text_for_nagios())?;
+                return verdict(&view).map_err(Problem::shown);
+            }
+        };
+        output::data(&output::item(format, None, &view)?)?;
         Ok(verdict(&view)?)
     }
 }

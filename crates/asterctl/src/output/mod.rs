@@ -42,6 +42,19 @@ pub enum NetworkFormat {
     OvsVsctl,
 }
 
+/// The output formats of `check`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum CheckFormat {
+    /// Human-readable text
+    Table,
+    /// Stable format for programs, versioned by `api`
+    Json,
+    /// The JSON document as YAML
+    Yaml,
+    /// For Nagios and Icinga: the finding in the first line, and their exit codes
+    Nagios,
+}
+
 /// The output formats of `topology`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum DrawingFormat {
@@ -57,14 +70,14 @@ pub enum DrawingFormat {
     Svg,
 }
 
-/// Whether JSON output is selected. Errors are then printed as JSON too.
-pub fn is_json(matches: &ArgMatches) -> bool {
+/// Whether this output format is selected. Errors are printed as JSON, or for Nagios, too.
+pub fn is_selected(matches: &ArgMatches, format: &str) -> bool {
     let mut matches = matches;
     while let Some((_, inner)) = matches.subcommand() {
         matches = inner;
     }
     let output = matches.try_get_raw("output").ok().flatten();
-    output.is_some_and(|mut values| values.any(|value| value == "json"))
+    output.is_some_and(|mut values| values.any(|value| value == format))
 }
 
 /// Prints data to stdout.

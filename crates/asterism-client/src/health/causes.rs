@@ -5,7 +5,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-use super::{Effect, Symptom};
+use super::{Effect, Message, Symptom};
 
 /// An effect whose cause is not in the list stays a symptom of its own.
 pub(super) fn fold(mut all: Vec<Symptom>) -> Vec<Symptom> {
@@ -28,7 +28,7 @@ pub(super) fn fold(mut all: Vec<Symptom>) -> Vec<Symptom> {
     found
 }
 
-fn absorb(cause: &mut Symptom, effect: Symptom) {
+pub(super) fn absorb(cause: &mut Symptom, effect: Symptom) {
     cause.severity = cause.severity.max(effect.severity);
     cause.vms.extend(effect.vms);
     cause.vms_at_risk.extend(effect.vms_at_risk);
@@ -36,8 +36,11 @@ fn absorb(cause: &mut Symptom, effect: Symptom) {
     if cause.place.host.is_some() && cause.place.network != effect.place.network {
         cause.place.network = None;
     }
-    let first =
-        || Effect { count: 0, example: format!("{}: {}", effect.about, effect.what), ids: BTreeSet::new() };
+    let first = || {
+        let (about, what) = (&effect.about.to_string(), &effect.what);
+        let example = Message { about, what, ..Message::default() }.to_string();
+        Effect { count: 0, example, brief: Message::brief(about, what), ids: BTreeSet::new() }
+    };
     let listed = cause.effects.entry(effect.alarm).or_insert_with(first);
     listed.count += 1;
     listed.ids.insert(effect.id);

@@ -8,6 +8,7 @@
 
 mod causes;
 mod client_certificates;
+mod controllers;
 mod elections;
 mod facts;
 #[cfg(any(test, feature = "testing"))]
@@ -16,6 +17,7 @@ mod hosts;
 pub mod lost_changes;
 mod machines;
 mod maintenance;
+mod message;
 mod networks;
 mod older_servers;
 mod plain_tcp;
@@ -28,9 +30,12 @@ mod tests;
 mod webhooks;
 
 pub use asterism_model::problem::{Check, Harm, Kind, Object, Severity};
+pub use controllers::fold_controllers;
 pub use facts::{Facts, LeaderFacts, OwnCertificate};
 pub use hosts::first_contact;
+pub use message::{LEADING_VMS, Message};
 pub(crate) use networks::remedy;
+pub(crate) use symptom::Parts;
 pub use symptom::{About, Effect, Place, Silence, Symptom, Vm};
 
 /// Runs all checks, and returns the symptoms, worst first.
@@ -47,6 +52,7 @@ pub fn examine(facts: &Facts) -> Vec<Symptom> {
     found.extend(maintenance::examine(facts));
     replicas::judge_standstill(&facts.cluster, &mut found);
     let mut found = causes::fold(found);
+    fold_controllers(&facts.cluster, &facts.cluster.lost_with, &mut found);
     for symptom in &mut found {
         symptom.silence = facts.cluster.silences.get(&symptom.id).map(Silence::from);
     }

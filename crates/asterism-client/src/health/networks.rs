@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use asterism_api::v1;
+use asterism_model::without_error_numbers;
 
 use super::{Check, Facts, Harm, Kind, Object, Place, Symptom, Vm, hosts, pools};
 
@@ -68,7 +69,7 @@ fn problem(problem: &v1::Problem) -> Symptom {
     }
     let unknown = if problem.has_unknown_vms { "; its VMs are not known" } else { "" };
     Symptom {
-        what: format!("{}{unknown}", without_name(&problem.text, &symptom.about.to_string())),
+        what: without_error_numbers(without_name(&problem.text, &symptom.about.to_string())) + unknown,
         remedy: remedy(problem),
         networks: network.iter().filter(|_| !shared_with.is_empty()).chain(shared_with).cloned().collect(),
         id: if problem.id.is_empty() { symptom.id } else { problem.id.clone() },

@@ -4,6 +4,7 @@ use asterism_api::v1;
 
 use super::{
     Check, Facts, Harm, Kind, Object, Symptom, maintenance,
+    message::root_causes,
     networks::{CONNECTING, SOON},
 };
 use crate::view::pool::PoolStatusView;
@@ -51,7 +52,9 @@ fn pool(pool: &v1::Pool) -> Option<Symptom> {
         return Some(Symptom::undecided(Kind::XapiUnreachable, about, CONNECTING).remedy(SOON));
     }
     if status.session() == v1::Session::Lost {
-        let what = format!("its XAPI does not answer; networks keep working: {}", status.last_error);
+        // The command of the remedy shows each attempt.
+        let why = root_causes(&status.last_error);
+        let what = format!("its XAPI does not answer; networks keep working: {why}");
         let remedy = format!(
             "`asterctl pool check {}`; OPERATIONS: An XCP-ng pool does not answer, or is refused",
             pool.name
@@ -93,7 +96,7 @@ fn unserved_vms(pool: &v1::Pool) -> Vec<Symptom> {
         status.into_iter().flat_map(|status| &status.leftovers).filter(|left| !left.problem.is_empty());
     let warning = |left: &v1::PoolLeftover| {
         let about = Object::Pool(pool.name.clone());
-        // Include the remedy, because symptom tables have no column for it.
+        // Include the remedy, because the table of `status` leaves remedies out.
         let what = format!("{}: {}", left.problem, left.remedy);
         Symptom::new(Kind::UnservedVms, about, Harm::Risk, what).remedy(&left.remedy)
     };
@@ -117,6 +120,22 @@ mod tests {
         let symptom = pool(&v1::Pool { name: "p1".into(), xapi: Some(xapi), ..Default::default() }).unwrap();
         assert_eq!(symptom.severity, Severity::Warning);
         assert!(format!("{symptom:?}").contains("asterctl pool update p1 --password"), "{symptom:?}");
+    }
+
+    #[test]
+    fn a_silent_xapi_has_one_short_reason() {
+        let attempt = |host| {
+            format!(
+                "https://10.0.0.{host} cannot be reached: the request was not sent: connecting to \
+                 https://10.0.0.{host} failed: Connection refused (os error 111)"
+            )
+        };
+        let attempts = [1, 2, 3].map(attempt).join("; ");
+        let last_error = format!("none of the pool's addresses led to its master: {attempts}; and 4 more");
+        let status = v1::PoolStatus { session: v1::Session::Lost.into(), last_error, ..Default::default() };
+        let xapi = v1::XapiPool { status: Some(status), ..Default::default() };
+        let symptom = pool(&v1::Pool { name: "p1".into(), xapi: Some(xapi), ..Default::default() }).unwrap();
+        assert_eq!(symptom.what, "its XAPI does not answer; networks keep working: Connection refused");
     }
 
     #[test]

@@ -6,11 +6,11 @@ use std::{
 };
 
 use asterism_api::v1;
-use asterism_model::trunk::and_others;
+use asterism_model::{trunk::and_others, without_error_numbers};
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 
-use super::{Check, Harm, Kind, Object, Severity};
+use super::{Check, Harm, Kind, LEADING_VMS, Message, Object, Severity};
 use crate::{
     output::table::first_names,
     view::{time, time_short},
@@ -54,6 +54,9 @@ pub struct Symptom {
     pub silence: Option<Silence>,
     #[serde(skip)]
     pub place: Place,
+    /// The symptoms of the controllers that were lost with this site. They are among its `effects` too.
+    #[serde(skip)]
+    pub controllers: Vec<Symptom>,
     /// The id of the symptom that it follows from.
     #[serde(skip)]
     pub(super) cause: Option<String>,
@@ -89,6 +92,9 @@ pub struct Effect {
     pub count: usize,
     /// The text of the worst one.
     pub example: String,
+    /// The start of that text.
+    #[serde(skip)]
+    pub brief: String,
     /// The alarms that they would be without their cause.
     #[serde(skip)]
     pub ids: BTreeSet<String>,
@@ -122,7 +128,7 @@ impl Symptom {
             severity: harm.severity(),
             check: kind.check(),
             about: About { object: object.clone(), sharers: 0 },
-            what: what.into(),
+            what: without_error_numbers(&what.into()),
             alarm: kind,
             remedy: String::new(),
             networks: Vec::new(),
@@ -133,6 +139,7 @@ impl Symptom {
             effects: BTreeMap::new(),
             silence: None,
             place,
+            controllers: Vec::new(),
             cause: None,
             stops_controller: false,
         }
@@ -152,19 +159,45 @@ impl Symptom {
         Self { remedy: remedy.into(), ..self }
     }
 
-    /// A symptom also stands for its effects, and an unreachable pool for its networks.
-    pub(crate) fn concerns(&self, check: Check) -> bool {
-        self.check == check
+    /// The symptoms that decide a check's result: this one, or none. A symptom also stands for its effects,
+    /// and an unreachable pool for its networks. But the VMs of a lost site don't make the quorum critical,
+    /// so that check gets only the site's controllers.
+    pub(crate) fn for_check(&self, check: Check) -> &[Self] {
+        if check == Check::QuorumCritical && !self.controllers.is_empty() {
+            return &self.controllers;
+        }
+        let is_concerned = self.check == check
             || self.effects.keys().any(|kind| kind.check() == check)
             || (check == Check::Disk && self.alarm == Kind::DiskHangs)
-            || (check == Check::Networks && self.alarm == Kind::PoolUnreachable)
+            || (check == Check::Networks && self.alarm == Kind::PoolUnreachable);
+        if is_concerned { std::slice::from_ref(self) } else { &[] }
     }
 
-    /// The lines that `doctor` prints below it.
+    /// Its message in one line, with the wanted parts.
+    pub(crate) fn text(&self, parts: Parts) -> String {
+        let [vms, vms_at_risk] = [&self.vms, &self.vms_at_risk].map(|vms| Vm::first_names([vms]));
+        let (about, effects) = (self.about.to_string(), self.brief_effects());
+        let (about, effects, remedy) = match parts {
+            Parts::All => (&*about, &*effects, &*self.remedy),
+            Parts::Headline => (&*about, "", ""),
+            Parts::Cell => ("", &*effects, ""),
+            Parts::CellWithRemedy => ("", &*effects, &*self.remedy),
+        };
+        Message { vms: &vms, vms_at_risk: &vms_at_risk, about, what: &self.what, effects, remedy }.to_string()
+    }
+
+    /// One clause for each kind of its effects.
+    pub fn brief_effects(&self) -> String {
+        Vec::from_iter(self.effects.values().map(|effect| effect.counted(&effect.brief))).join("; ")
+    }
+
+    /// The lines that `doctor` prints below its headline. They list the VMs that the headline only counts or
+    /// leaves out.
     pub(crate) fn details(&self) -> Vec<String> {
-        let vms = [("affected VMs", &self.vms), ("VMs at risk", &self.vms_at_risk)];
-        let vms = vms.into_iter().filter(|(_, vms)| !vms.is_empty());
-        let vms = vms.map(|(label, vms)| format!("{label}: {}", Vm::names([vms])));
+        let named_at_risk = if self.vms.is_empty() { LEADING_VMS } else { 0 };
+        let vms = [("VMs", &self.vms, LEADING_VMS), ("VMs at risk", &self.vms_at_risk, named_at_risk)];
+        let vms = vms.into_iter().filter(|(_, vms, named)| vms.len() > *named);
+        let vms = vms.map(|(label, vms, _)| format!("{label}: {}", Vm::names([vms])));
         let effects = self.effects.values().map(|effect| format!("also: {effect}"));
         let silence =
             self.silence.iter().map(|it| format!("silenced until {}: {}", time_short(&it.until), it.reason));
@@ -172,13 +205,42 @@ impl Symptom {
     }
 }
 
+/// How much of a symptom's message a text has.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Parts {
+    All,
+    /// The VMs and the cause.
+    Headline,
+    /// For a table that has the object in another column.
+    Cell,
+    CellWithRemedy,
+}
+
 impl Vm {
     /// Such as `web (blue), db (red) and 7 more`, one group after the other.
     pub fn names<'a>(groups: impl IntoIterator<Item = &'a BTreeSet<Self>>) -> String {
-        let mut names =
+        first_names(&Self::labels(groups), NAMED_VMS)
+    }
+
+    /// The same with only the few names that begin a message.
+    pub fn first_names<'a>(groups: impl IntoIterator<Item = &'a BTreeSet<Self>>) -> String {
+        first_names(&Self::labels(groups), LEADING_VMS)
+    }
+
+    fn labels<'a>(groups: impl IntoIterator<Item = &'a BTreeSet<Self>>) -> Vec<String> {
+        let mut labels =
             Vec::from_iter(groups.into_iter().flatten().map(|vm| format!("{} ({})", vm.name, vm.network)));
-        names.dedup();
-        first_names(&names, NAMED_VMS)
+        labels.dedup();
+        labels
+    }
+}
+
+impl Effect {
+    fn counted(&self, text: &str) -> String {
+        match self.count {
+            ..=1 => text.to_owned(),
+            count => format!("{text} (and {} more)", count - 1),
+        }
     }
 }
 
@@ -197,10 +259,7 @@ impl From<&v1::AlarmSilence> for Silence {
 
 impl fmt::Display for Effect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.count {
-            ..=1 => f.write_str(&self.example),
-            count => write!(f, "{} (and {} more)", self.example, count - 1),
-        }
+        f.write_str(&self.counted(&self.example))
     }
 }
 

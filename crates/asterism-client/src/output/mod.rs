@@ -6,6 +6,7 @@ pub mod dot;
 pub mod fixture;
 mod gateway;
 mod mesh;
+pub mod nagios;
 pub mod svg;
 pub mod table;
 pub mod tree;

@@ -1,12 +1,17 @@
 //! The output of `check` and `doctor`.
 
+use std::cmp::Reverse;
+
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::View;
 use crate::{
-    health::{Check, Severity, Symptom},
-    output::table::{counted, one_line, table},
+    health::{Check, Parts, Severity, Symptom},
+    output::{
+        nagios::{self, State},
+        table::{counted, one_line, table},
+    },
 };
 
 /// The results of the selected checks.
@@ -30,17 +35,21 @@ pub struct CheckView {
 impl DiagnosisView {
     /// Keeps the symptoms that belong to `checks`.
     pub fn of(checks: &[Check], symptoms: Vec<Symptom>) -> Self {
-        let symptoms: Vec<Symptom> = symptoms
-            .into_iter()
-            .filter(|symptom| checks.iter().any(|check| symptom.concerns(*check)))
-            .collect();
-        let checks = checks.iter().map(|check| {
-            let found = || symptoms.iter().filter(|it| it.concerns(*check) && it.severity > Severity::Note);
-            let worst = found().map(|it| it.severity).max();
-            CheckView { check: *check, result: worst.map_or("ok", Severity::into), found: found().count() }
+        let results = checks.iter().map(|check| {
+            let found = symptoms.iter().flat_map(|it| it.for_check(*check)).map(|it| it.severity);
+            let found = found.filter(|severity| *severity > Severity::Note);
+            let result = found.clone().max().map_or("ok", Severity::into);
+            CheckView { check: *check, result, found: found.count() }
         });
-        let checks = checks.collect();
-        let mut view = Self { result: "ok", checks, symptoms };
+        let results = results.collect();
+        let shown = symptoms.iter().flat_map(|symptom| {
+            // A lost site lists its controllers, so they stand alone only if no other check shows it.
+            let lists = checks.iter().map(|check| symptom.for_check(*check)).filter(|it| !it.is_empty());
+            lists.max_by_key(|list| list[0].id == symptom.id).unwrap_or_default()
+        });
+        let mut symptoms = Vec::from_iter(shown.cloned());
+        symptoms.sort_by_key(|symptom| Reverse(symptom.severity));
+        let mut view = Self { result: "ok", checks: results, symptoms };
         view.result = view.worst().map_or("ok", Severity::into);
         view
     }
@@ -76,8 +85,9 @@ impl DiagnosisView {
     pub fn text_with_remedies(&self) -> String {
         let mut text = String::new();
         for symptom in &self.symptoms {
-            let Symptom { severity, about, what, remedy, .. } = symptom;
-            text.push_str(&format!("{}  {about}: {}\n", severity.into_str(), one_line(what)));
+            let Symptom { severity, what, remedy, .. } = symptom;
+            let headline = one_line(&symptom.text(Parts::Headline));
+            text.push_str(&format!("{}  {headline}\n", severity.into_str()));
             text.extend(symptom.details().iter().map(|detail| format!("    {}\n", one_line(detail))));
             if !remedy.is_empty() && !what.ends_with(remedy) {
                 text.push_str(&format!("    do: {remedy}\n"));
@@ -86,18 +96,31 @@ impl DiagnosisView {
         text.push_str(&format!("{}\n", self.summary()));
         text
     }
+
+    /// The worst finding in the first line, and each other symptom in a line of its own.
+    pub fn text_for_nagios(&self) -> String {
+        let (finding, others) = match self.symptoms.as_slice() {
+            [worst] if self.worst().is_some() => (worst.text(Parts::All), &[][..]),
+            [worst, others @ ..] if self.worst().is_some() => {
+                (format!("{} (in all: {})", worst.text(Parts::All), self.summary()), others)
+            }
+            notes => (self.summary(), notes),
+        };
+        let others = others.iter().map(|it| format!("{}: {}", it.severity.into_str(), it.text(Parts::All)));
+        others.fold(State::of(self.worst()).headline(&finding), |text, other| text + &nagios::line(&other))
+    }
 }
 
 pub const SYMPTOM_COLUMNS: [&str; 3] = ["SEVERITY", "ABOUT", "WHAT"];
 
 /// Its row under [`SYMPTOM_COLUMNS`].
 pub fn symptom_cells(symptom: &Symptom) -> Vec<String> {
+    cells(symptom, Parts::Cell)
+}
+
+fn cells(symptom: &Symptom, parts: Parts) -> Vec<String> {
     let silenced = if symptom.silence.is_some() { " (silenced)" } else { "" };
-    vec![
-        format!("{}{silenced}", symptom.severity.into_str()),
-        symptom.about.to_string(),
-        symptom.what.clone(),
-    ]
+    vec![format!("{}{silenced}", symptom.severity.into_str()), symptom.about.to_string(), symptom.text(parts)]
 }
 
 /// A table of symptoms; empty where there is none.
@@ -123,7 +146,8 @@ impl View for DiagnosisView {
             .collect();
         let mut text = table(&["CHECK", "RESULT", "FOUND"], &rows);
         if !self.symptoms.is_empty() {
-            text.push_str(&format!("\n{}", symptoms(&self.symptoms)));
+            let rows = Vec::from_iter(self.symptoms.iter().map(|it| cells(it, Parts::CellWithRemedy)));
+            text.push_str(&format!("\n{}", table(&SYMPTOM_COLUMNS, &rows)));
         }
         text
     }

@@ -6,7 +6,10 @@ use asterism_api::v1;
 use asterism_model::trunk::and_others;
 
 use super::View;
-use crate::output::table::{counted, first_names, indent, table};
+use crate::{
+    health::{Kind, LEADING_VMS, Message},
+    output::table::{counted, first_names, indent, table},
+};
 
 generated!("verification");
 
@@ -19,12 +22,21 @@ impl ProblemView {
         self.severity == "note"
     }
 
-    fn victims(&self) -> String {
-        let names = BTreeSet::from_iter(self.vms.iter().map(|vm| vm.name.clone()));
-        match Vec::from_iter(names).as_slice() {
-            [] => String::new(),
-            names => format!("; affected VMs: {}", first_names(names, 3)),
-        }
+    /// An effect gets no usual remedy: that of its cause applies.
+    fn message(&self) -> String {
+        let [vms, vms_at_risk] = [&self.vms, &self.vms_at_risk].map(|vms| {
+            let names = BTreeSet::from_iter(vms.iter().map(|vm| vm.name.clone()));
+            first_names(&Vec::from_iter(names), LEADING_VMS)
+        });
+        let needs_usual =
+            self.remedy.is_empty() && self.cause.is_empty() && !self.is_note() && !self.is_coming_up();
+        let (host, network) = (self.host.as_deref(), self.network.as_deref());
+        let usual =
+            self.kind.parse().ok().filter(|_| needs_usual).map(|kind: Kind| {
+                kind.usual_remedy(host.unwrap_or("POOL/HOST"), network.unwrap_or("NETWORK"))
+            });
+        let (what, remedy) = (&self.text, usual.as_ref().unwrap_or(&self.remedy));
+        Message { vms: &vms, vms_at_risk: &vms_at_risk, what, remedy, ..Message::default() }.to_string()
     }
 
     pub fn sentence(&self) -> String {
@@ -76,7 +88,7 @@ impl View for VerificationView {
                     problem.severity.replace('_', " "),
                     and_others(networks.next().map_or("", String::as_str), networks.count()),
                     ends.join(" - "),
-                    problem.sentence() + &problem.victims(),
+                    problem.message(),
                 ]
             })
             .collect();

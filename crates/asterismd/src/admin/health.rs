@@ -12,6 +12,7 @@ use super::silences::in_force;
 use crate::{
     base::consensus::Consensus,
     monitoring::{
+        alarms::sites::lost_with,
         live,
         status::{RECENT_LEADERS, Statuses},
     },
@@ -95,6 +96,7 @@ impl Health {
             maintenance_seconds: maintenance
                 .map(|(key, since)| (key.clone(), now.0.saturating_sub(since.0) / 1000))
                 .collect(),
+            lost_with: if local { Default::default() } else { lost_with(state.alarms()) },
             clock_ms: state.clock().0,
             recent_leaders: live::count(state.events().iter().filter(is_recent_claim).count()),
         }

@@ -1,5 +1,6 @@
 //! Tests of the health checks on healthy and faulty clusters.
 
+mod controllers;
 mod disks;
 mod leaders;
 mod maintenance;
@@ -99,9 +100,8 @@ fn symptoms_have_remedies_and_the_worst_comes_first() {
                 do: free disk space there; a full disk stops the controller
             critical  network blue: p1/b has no way up in blue
                 do: check the transport network and its firewall; `asterctl topology blue`
-            warning  cluster: 2 of 3 voters answer: one more failure loses the quorum
-                do: restart the controllers that don't answer
             warning  controller 3: does not answer at 10.0.0.3:7400: connection refused
+                also: cluster: 2 of 3 voters answer: one more failure loses the quorum
                 do: OPERATIONS: A controller is down
             warning  controller 2: the certificate `tls.cert` expires in 9 days
                 do: run `asterctl pki extend`, or `asterctl pki renew` and copy the files; OPERATIONS: Certificates and roles
@@ -109,7 +109,7 @@ fn symptoms_have_remedies_and_the_worst_comes_first() {
                 do: run chrony or another NTP client on every controller
             warning  network blue: p1 has no standby
                 do: add a host to the pool, or undrain one
-            2 critical, 5 warnings
+            2 critical, 4 warnings
         "#]],
     );
 }
@@ -313,8 +313,8 @@ fn checks_are_a_table_and_a_document() {
         pools  ok        -
 
         SEVERITY  ABOUT         WHAT
-        critical  controller 2  100 MiB free under its data_dir, of 20 GiB; the alarm is at 512 MiB
-        warning   controller 2  its clock is 2500 ms behind the clock of the contacted controller
+        critical  controller 2  100 MiB free under its data_dir, of 20 GiB; the alarm is at 512 MiB; do: free disk space there; a full disk stops the controller
+        warning   controller 2  its clock is 2500 ms behind the clock of the contacted controller; do: run chrony or another NTP client on every controller
     "#]]
     .assert_eq(&view.text());
     expect![[r#"
@@ -414,12 +414,11 @@ fn a_cluster_fits_on_a_screen() {
         NETWORK  TYPE   HOSTS  LINKS UP  ROOT  CENTERS  ISOLATED
         blue     vxlan  2/2    1/1       p1/a  p1/a     yes
 
-        7 alarms:
+        6 alarms:
         SEVERITY  ABOUT         WHAT
         critical  controller 2  100 MiB free under its data_dir, of 20 GiB; the alarm is at 512 MiB
         critical  network blue  p1/b has no way up in blue
-        warning   cluster       2 of 3 voters answer: one more failure loses the quorum
-        warning   controller 3  does not answer at 10.0.0.3:7400: connection refused
+        warning   controller 3  does not answer at 10.0.0.3:7400: connection refused; also: cluster: 2 of 3 voters answer: one more failure loses the quorum
         warning   controller 2  the certificate `tls.cert` expires in 9 days
         warning   controller 2  its clock is 2500 ms behind the clock of the contacted controller
         warning   network blue  p1 has no standby

@@ -26,7 +26,7 @@ fn vms_without_their_network_are_a_warning_with_a_command() {
     check(
         &facts,
         expect![[r#"
-            warning  pool xcp: network blue does not span pool xcp, and VM web has an interface on it: `asterctl network update blue --pool xcp:xenbr1` connects them
+            warning  network blue does not span pool xcp, and VM web has an interface on it: `asterctl network update blue --pool xcp:xenbr1` connects them
             note  pool xcp: waits for: create network green with bridge ast2
                 do: `asterctl pool show xcp`
             1 warning, 1 note

@@ -40,8 +40,8 @@ fn problems_are_listed_worst_first_with_totals() {
         &VerificationView::from(faulty()),
         expect![[r#"
             SEVERITY  NETWORK  WHERE        WHAT
-            broken    -        p2/b         p2/b does not answer: connection refused
-            degraded  blue     p1/c - p1/a  BFD is down at p1/c's end of the link to p1/a
+            broken    -        p2/b         p2/b does not answer: connection refused; do: check that p2/b is up and its ovsdb-server listens; `asterctl explain p2/b`; OPERATIONS: A host does not answer
+            degraded  blue     p1/c - p1/a  BFD is down at p1/c's end of the link to p1/a; do: check the transport network and its firewall; `asterctl topology blue`
               and 1 more
             there are problems: 1 broken, 2 degraded, 0 coming up, 0 notes; checked 2 networks, 9 hosts, 20 links
         "#]],

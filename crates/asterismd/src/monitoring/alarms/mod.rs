@@ -5,6 +5,7 @@
 mod present;
 mod quorum;
 mod report;
+pub mod sites;
 #[cfg(test)]
 mod tests;
 mod tracker;
@@ -31,7 +32,8 @@ pub struct Look<'a> {
 /// What the state lacks, if anything. A report that is not committed returns at the next look.
 pub fn next_report(tracker: &mut Tracker, look: &Look<'_>) -> Option<AlarmReport> {
     let Look { state, facts, lanes, now, wall } = *look;
-    let (symptoms, alarms) = (examine(facts), state.alarms());
+    let (mut symptoms, alarms) = (examine(facts), state.alarms());
+    sites::fold(alarms, &facts.cluster, &mut symptoms);
     let present = Present::of(alarms, &symptoms);
     let mut draft = Draft::new(state, wall);
     if let Some((alarm, until)) = quorum::past_loss(state, &facts.cluster, wall) {
@@ -45,11 +47,13 @@ pub fn next_report(tracker: &mut Tracker, look: &Look<'_>) -> Option<AlarmReport
         let at = Timestamp(wall.0.saturating_sub(now.0.saturating_sub(at.0)));
         match present.alarms.get(&id) {
             _ if draft.is_full() => break,
+            Some(seen) if sites::is_undecided(alarms, &symptoms, seen.symptoms[0]) => {}
             Some(seen) => draft.begin_or_change(&id, seen, at),
             None => draft.end(&id, present.notes.get(id.as_str()).copied(), at),
         }
     }
     draft.end_silences();
+    draft.forget_returned_controllers(&present);
     if state.level() >= FeatureLevel::ABSENCES {
         draft.report.absences = Some(harm::absences(state, lanes, wall)).filter(|it| *it != alarms.absences);
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use asterism_client::health::{Check, Kind, Object, Severity, Symptom};
 use asterism_model::alarms::{Alarm, Alarms};
 
-use super::victims::Victims;
+use super::{victims::Victims, wording::WITNESSES};
 
 /// Further alarms of one kind become one.
 pub const MAX_OF_KIND: usize = 50;
@@ -117,6 +117,9 @@ impl<'a> Present<'a> {
             || is_on_silent_host;
         self.unknown.contains(&check)
             || self.covered.contains(id)
+            || alarm.field(WITNESSES).split(' ').any(|host| {
+                self.silent.contains(Object::Host(host.into()).alarm_id(Kind::Unreachable).as_str())
+            })
             || check == Check::Networks && self.coming_up.contains(alarm.field("network"))
             || is_unseen && !self.notes.contains_key(id)
     }

@@ -8,8 +8,12 @@ use asterism_model::{
     alarms::{Alarm, AlarmReport, SILENCED, WORST_SEVERITY},
     history::Observation,
 };
+use asterism_planner::timing::FLAP_MEMORY;
 
-use super::{present::Seen, wording};
+use super::{
+    present::{Present, Seen},
+    sites, wording,
+};
 
 /// A larger report takes nothing more.
 const MAX_BYTES: usize = 64 << 10;
@@ -64,7 +68,8 @@ impl<'a> Draft<'a> {
             wording::reword(&mut alarm, note);
         }
         let silence = self.state.alarms().silences.get(id).filter(|_| told(&alarm) == Severity::Note);
-        let event = wording::ended(&alarm, at);
+        let mut event = wording::ended(&alarm, at);
+        event.text.extend(note.map(|_| "; this lasts, but harms no VM"));
         self.report.events.push(match silence {
             Some(silence) => silenced(event, &silence.reason),
             None => event,
@@ -72,11 +77,12 @@ impl<'a> Draft<'a> {
         self.report.open.insert(id.into(), None);
     }
 
-    /// An alarm that outlasts its silence is told again.
+    /// A silence ends at its time, or with a lasting repair. An alarm that outlasts it is told again.
     pub fn end_silences(&mut self) {
         let alarms = self.state.alarms();
         for (id, silence) in &alarms.silences {
-            if self.wall < silence.until || self.report.open.contains_key(id) || self.is_full() {
+            let is_over = silence.until <= self.wall || self.is_repaired(id);
+            if !is_over || self.report.open.contains_key(id) || self.is_full() {
                 continue;
             }
             self.report.ended_silences.insert(id.clone(), silence.until);
@@ -84,6 +90,27 @@ impl<'a> Draft<'a> {
                 self.tell(id, Alarm::clone(alarm), &format!("still {}", severity(alarm)));
             }
         }
+    }
+
+    /// Stores which controllers a site's alarm still stands for. This is no event.
+    pub fn forget_returned_controllers(&mut self, present: &Present<'_>) {
+        for (id, seen) in &present.alarms {
+            let recorded = self.state.alarms().open.get(id);
+            if let Some(alarm) = recorded.and_then(|alarm| sites::without_returned(alarm, seen.symptoms[0])) {
+                self.report.open.entry(id.clone()).or_insert(Some(alarm));
+            }
+        }
+    }
+
+    /// Whether an alarm ended so long ago that its next start is a new fault, and no flap. An end that is no
+    /// longer listed counts as old, since a needless message is better than a missed one.
+    fn is_repaired(&self, id: &str) -> bool {
+        let alarms = self.state.alarms();
+        let last_event =
+            || alarms.events.iter().rfind(|it| it.observation.fields.get("id").is_some_and(|it| it == id));
+        !alarms.open.contains_key(id)
+            && last_event()
+                .is_none_or(|end| u128::from(self.wall.0.abs_diff(end.at.0)) >= FLAP_MEMORY.as_millis())
     }
 
     fn tell(&mut self, id: &str, mut alarm: Alarm, change: &str) {

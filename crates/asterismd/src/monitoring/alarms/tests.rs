@@ -7,7 +7,7 @@ use asterism_api::v1::{
 };
 use asterism_client::health::fixture::{NOW_MS, healthy};
 use asterism_model::{
-    Operation,
+    Command, Operation,
     alarms::{SILENCED, SilenceChange},
     history::Observation,
 };
@@ -46,7 +46,8 @@ impl Leader {
             };
             if let Some(report) = next_report(&mut self.tracker, &look) {
                 events.extend(report.events.clone());
-                self.state = self.state.after(&Operation::RecordAlarms(report.into())).unwrap();
+                let (at, operation) = (look.wall, Operation::RecordAlarms(report.into()));
+                self.state.apply(&Command { caller: None, request: None, at, operation });
             }
             self.now.0 += 2000;
         }
@@ -85,6 +86,7 @@ fn broken(kind: Kind) -> v1::Problem {
         network: (kind != Kind::Unreachable).then(|| "blue".into()),
         host: Some("p1/a".into()),
         text: "fault".into(),
+        remedy: "mend it".into(),
         ..Default::default()
     }
 }
@@ -147,14 +149,14 @@ fn an_alarm_outlasts_its_text_its_severity_and_the_name_of_its_network() {
     assert_eq!(leader.texts(4, &[problem.clone()]) + &leader.texts(10, &[]), "");
     assert_eq!(
         leader.texts(10, &[problem.clone()]),
-        "critical: network blue: fault; affected VMs: v1 (blue), v2 (blue)"
+        "critical: affected VMs: v1 (blue), v2 (blue); network blue: fault; do: mend it"
     );
     leader.apply("rename blue azure");
     (problem.network, problem.text) = (Some("azure".into()), "other".into());
     assert_eq!(leader.texts(100, &[problem.clone()]), "");
     problem.set_severity(Severity::Degraded);
     problem.vms.clear();
-    assert_eq!(leader.texts(10, &[problem]), "now warning: network azure: other");
+    assert_eq!(leader.texts(10, &[problem]), "now warning: network azure: other; do: mend it");
     assert_eq!(leader.texts(20, &[]), "resolved after 2m: network azure: other");
 }
 
@@ -166,7 +168,7 @@ fn an_alarm_is_told_again_for_each_new_victim_under_any_leader() {
     assert_eq!(leader.posted(30, &gateway([1, 2])), "");
     assert_eq!(
         leader.texts(10, &gateway([1, 3])),
-        "critical, for more VMs: network blue: fault; affected VMs: v3 (blue), v1 (blue)"
+        "critical, for more VMs: affected VMs: v3 (blue), v1 (blue); network blue: fault; do: mend it"
     );
     for (vms, is_told) in [(1..2, false), (1..3, true), (1..5000, true), (9..5000, false), (9..5001, true)] {
         assert_eq!(leader.run(10, &gateway(vms.clone())).len(), usize::from(is_told), "{vms:?}");
@@ -219,7 +221,8 @@ fn effects_are_listed_under_their_cause_which_is_told_first() {
     let warning = v1::Problem { severity: Severity::Degraded.into(), ..broken(Kind::Drift) };
     assert_eq!(
         Leader::new().texts(10, &[vec![effect; 100], vec![warning, broken(Kind::Unreachable)]].concat()),
-        "critical: host p1/a: fault; also: network blue: fault (and 99 more)\nwarning: host p1/a: fault"
+        "critical: host p1/a: fault; also: network blue: fault (and 99 more); do: mend it\n\
+         warning: host p1/a: fault; do: mend it"
     );
 }
 
@@ -230,7 +233,7 @@ fn maintenance_ends_the_alarm_of_a_dead_host_and_keeps_its_start_under_a_new_lea
     leader.apply("disable p1/a");
     let note =
         [v1::Problem { severity: Severity::Note.into(), text: "off".into(), ..broken(Kind::Unreachable) }];
-    assert_eq!(leader.texts(10, &note), "resolved after 10s: host p1/a: off");
+    assert_eq!(leader.texts(10, &note), "resolved after 10s: host p1/a: off; this lasts, but harms no VM");
     leader.tracker = Tracker::default();
     leader.run(100, &note);
     assert_eq!(leader.state.alarms().absences.maintenance["host/p1/a"], Timestamp(NOW_MS + 10_000));
@@ -249,7 +252,7 @@ fn an_alarm_does_not_end_while_nobody_could_see_it() {
     leader.facts.cluster.replicas[2].status = Some(Status::Unreachable("refused".into()));
     assert!(leader.run(100, &[broken(Kind::Unreachable)]).iter().all(|it| it.kind == "alarm_began"));
     leader.facts = healthy();
-    assert_eq!(leader.run(10, &[]).len(), 6);
+    assert_eq!(leader.run(10, &[]).len(), 5);
 }
 
 #[test]
@@ -266,7 +269,7 @@ fn many_alarms_of_one_kind_leave_room_for_another() {
     let many = (0..500).map(|host| v1::Problem { host: Some(format!("p1/h{host}")), ..broken(Kind::Dead) });
     let events = Leader::new().run(20, &Vec::from_iter(many.chain([broken(Kind::Gateway)])));
     assert_eq!(events.len(), MAX_OF_KIND + 2);
-    assert!(events[MAX_OF_KIND].text.ends_with("(and 449 more)"));
+    assert!(events[MAX_OF_KIND].text.contains("(and 449 more)"));
 }
 
 #[test]
@@ -297,4 +300,81 @@ fn a_quorum_counts_as_lost_only_if_no_majority_worked() {
         let ends = leader.run(20, &[]).into_iter().filter_map(|mut event| event.fields.remove("seconds"));
         assert_eq!(Vec::from_iter(ends), Vec::from_iter(seconds), "{case}");
     }
+}
+
+#[test]
+fn a_silence_ends_with_a_lasting_repair_under_any_leader() {
+    let mut leader = Leader::new();
+    leader.run(10, &gateway([1]));
+    leader.silence(Some(2 * 86_400));
+    assert_eq!(leader.posted(590, &[]), "resolved after 10s");
+    assert_eq!(leader.posted(700, &gateway([1])) + &leader.posted(400, &[]), "");
+    leader.tracker = Tracker::default();
+    assert_eq!(leader.posted(220, &[]), "");
+    assert!(leader.state.alarms().silences.is_empty());
+    assert_eq!(leader.posted(10, &gateway([1])), "critical");
+}
+
+#[test]
+fn a_duplicate_address_does_not_end_while_either_of_its_hosts_is_silent() {
+    let on = |kind, host: &str| v1::Problem { host: Some(host.into()), ..broken(kind) };
+    for silent in ["p1/a", "p1/b"] {
+        let mut leader = Leader::new();
+        leader.run(10, &[on(Kind::DuplicateMac, "p1/a"), on(Kind::DuplicateMac, "p1/b")]);
+        leader.tracker = Tracker::default();
+        assert_eq!(leader.posted(100, &[on(Kind::Unreachable, silent)]), "critical");
+        assert_eq!(leader.run(10, &[]).len(), 2);
+    }
+}
+
+fn lost_site() -> [v1::Problem; 1] {
+    let (pools, text) = (vec!["p1".into()], "pool p1 is unreachable: none of its 2 hosts reports".into());
+    let [with_vms] = gateway(1..6);
+    [v1::Problem {
+        network: None,
+        host: None,
+        pools,
+        text,
+        vms: with_vms.vms,
+        ..broken(Kind::PoolUnreachable)
+    }]
+}
+
+fn lose_controller(leader: &mut Leader) {
+    leader.facts.cluster.replicas[2].status = Some(Status::Unreachable("no answer within 2s".into()));
+}
+
+#[test]
+fn a_controller_that_is_lost_with_a_site_is_listed_under_it_by_each_leader() {
+    let untried = [v1::Problem { severity: Severity::ComingUp.into(), ..broken(Kind::Unreachable) }];
+    let mut leader = Leader::new();
+    lose_controller(&mut leader);
+    let mut texts = leader.texts(10, &untried) + &leader.texts(10, &lost_site());
+    leader.tracker = Tracker::default();
+    texts += &(leader.texts(10, &untried) + &leader.texts(100, &lost_site()));
+    assert_eq!(
+        texts,
+        "critical: affected VMs: v1 (blue), v2 (blue), v3 (blue) and 2 more; pool p1 is unreachable: none of its \
+         2 hosts reports; also: cluster: 2 of 3 voters answer: one more failure loses the quorum; controller 3: \
+         does not answer at 10.0.0.3:7400; do: mend it"
+    );
+    assert_eq!(sites::lost_with(leader.state.alarms()), [(3, "pool_unreachable:pool/p1".into())].into());
+    // The site returns without its controller.
+    assert_eq!(leader.posted(10, &[]), "warning; resolved after 2m");
+}
+
+#[test]
+fn a_controller_that_fails_before_or_after_a_site_has_its_own_alarm() {
+    let mut leader = Leader::new();
+    lose_controller(&mut leader);
+    assert_eq!(leader.posted(10, &[]), "warning");
+    assert!(!leader.texts(10, &lost_site()).contains("controller"));
+
+    let mut leader = Leader::new();
+    lose_controller(&mut leader);
+    assert_eq!(leader.posted(10, &lost_site()), "critical");
+    leader.facts = healthy();
+    assert_eq!(leader.posted(10, &lost_site()), "");
+    lose_controller(&mut leader);
+    assert_eq!(leader.posted(10, &lost_site()), "warning");
 }

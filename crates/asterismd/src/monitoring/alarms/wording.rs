@@ -6,7 +6,7 @@ use std::{
 };
 
 use asterism_client::{
-    health::{Kind, Object, Symptom, Vm},
+    health::{Kind, Message, Object, Symptom, Vm},
     output::table::one_line,
     view::time,
 };
@@ -15,11 +15,21 @@ use asterism_planner::harm::troubled_trunk;
 
 use super::{
     present::Seen,
+    sites,
     victims::{self, Victims},
 };
 
 /// Hosts and pools supply texts of any length.
 const MAX_TEXT: usize = 400;
+/// The stored fields with the few VMs that begin a message.
+const FIRST_VMS: &str = "first_vms";
+const FIRST_VMS_AT_RISK: &str = "first_vms_at_risk";
+/// The stored field with the hosts that have a duplicate MAC address. The alarm lasts while one is silent.
+pub(super) const WITNESSES: &str = "witnesses";
+/// Keeps a stored alarm small, however many VMs were cloned.
+const MAX_WITNESSES: usize = 50;
+/// The stored fields that events omit.
+const HIDDEN: [&str; 6] = ["what", FIRST_VMS, FIRST_VMS_AT_RISK, WITNESSES, victims::FIELD, sites::FIELD];
 
 /// An empty value is left out.
 type Fields = Vec<(&'static str, String)>;
@@ -33,15 +43,17 @@ pub(super) fn alarm(
     at: Timestamp,
 ) -> Alarm {
     let symptoms = &seen.symptoms;
-    let first @ Symptom { check, about, what, alarm, remedy, effects, .. } = symptoms[0];
+    let first @ Symptom { check, about, what, alarm, remedy, .. } = symptoms[0];
     let more = if symptoms.len() > 1 { format!(" (and {} more)", symptoms.len() - 1) } else { String::new() };
-    let effects = Vec::from_iter(effects.values().map(ToString::to_string)).join("; ");
+    let effects = first.brief_effects();
     let mut fields = vec![
         ("id", id.to_owned()),
         ("alarm", alarm.to_string()),
         ("check", check.into_str().into()),
         ("remedy", format!("{remedy:.MAX_TEXT$}")),
         ("effects", format!("{effects:.MAX_TEXT$}")),
+        (sites::FIELD, sites::to_field(first)),
+        (WITNESSES, witnesses(symptoms)),
     ];
     if id == first.id {
         fields.extend([("about", about.to_string()), ("what", format!("{what:.MAX_TEXT$}{more}"))]);
@@ -73,6 +85,12 @@ fn place(state: &NetworkState, symptoms: &[&Symptom]) -> Fields {
     fields.map(|(name, value)| (name, value.unwrap_or_default())).into()
 }
 
+fn witnesses(symptoms: &[&Symptom]) -> String {
+    let duplicates = symptoms.iter().filter(|it| it.alarm == Kind::DuplicateMac);
+    let hosts = BTreeSet::from_iter(duplicates.filter_map(|it| it.place.host.as_deref()));
+    Vec::from_iter(hosts.into_iter().take(MAX_WITNESSES)).join(" ")
+}
+
 /// New victims come first, since a long list is cut.
 fn vms(seen: &Seen<'_>, recorded: Option<&Alarm>) -> Fields {
     let known = recorded.map(Victims::stored_in).unwrap_or_default();
@@ -82,6 +100,8 @@ fn vms(seen: &Seen<'_>, recorded: Option<&Alarm>) -> Fields {
     vec![
         ("vms", Vm::names([&new, &old])),
         ("vms_at_risk", Vm::names([&at_risk])),
+        (FIRST_VMS, Vm::first_names([&new, &old])),
+        (FIRST_VMS_AT_RISK, Vm::first_names([&at_risk])),
         (victims::FIELD, seen.victims.to_field()),
     ]
 }
@@ -102,42 +122,47 @@ pub fn no_quorum(object: &Object, what: &str, since: Timestamp) -> Alarm {
     Alarm { since, is_critical: true, fields: to_map(fields) }
 }
 
-/// Its object, its problem and its VMs.
+/// Its VMs, its cause and its remedy.
 pub fn summary(alarm: &Alarm) -> String {
-    let vms = alarm.fields.get("vms").map(|vms| format!("; affected VMs: {vms}")).unwrap_or_default();
-    format!("{}: {}{vms}", alarm.field("about"), alarm.field("what"))
+    // An older leader has stored only the long lists.
+    let first = |name, all| alarm.fields.get(name).map_or(alarm.field(all), String::as_str);
+    let message = Message {
+        vms: first(FIRST_VMS, "vms"),
+        vms_at_risk: first(FIRST_VMS_AT_RISK, "vms_at_risk"),
+        about: alarm.field("about"),
+        what: alarm.field("what"),
+        effects: alarm.field("effects"),
+        remedy: alarm.field("remedy"),
+    };
+    message.to_string()
 }
 
 pub fn began(alarm: &Alarm) -> Observation {
-    with_effects(event("alarm_began", alarm.severity().into_str(), alarm))
+    event("alarm_began", format!("{}: {}", alarm.severity().into_str(), summary(alarm)), alarm)
 }
 
 pub(super) fn changed(alarm: &Alarm, how: &str) -> Observation {
-    with_effects(event("alarm_changed", how, alarm))
+    event("alarm_changed", format!("{how}: {}", summary(alarm)), alarm)
 }
 
 pub fn ended(alarm: &Alarm, at: Timestamp) -> Observation {
     let seconds = (at.0.saturating_sub(alarm.since.0) + 500) / 1000;
     let duration = humantime::format_duration(Duration::from_secs(seconds));
-    let mut event = event("alarm_ended", &format!("resolved after {duration}"), alarm);
+    let brief = Message::brief(alarm.field("about"), alarm.field("what"));
+    let mut event = event("alarm_ended", format!("resolved after {duration}: {brief}"), alarm);
     event.fields.insert("seconds".into(), seconds.to_string());
     event.fields.remove("remedy");
     event
 }
 
-fn event(kind: &str, prefix: &str, alarm: &Alarm) -> Observation {
+fn event(kind: &str, text: String, alarm: &Alarm) -> Observation {
     let mut fields = alarm.fields.clone();
     fields.extend(to_map(vec![
         ("severity", alarm.severity().into_str().into()),
         ("since", time(alarm.since.0)),
     ]));
-    fields.retain(|name, _| !["what", victims::FIELD].contains(&name.as_str()));
-    Observation { kind: kind.into(), text: format!("{prefix}: {}", summary(alarm)), fields }
-}
-
-fn with_effects(mut event: Observation) -> Observation {
-    event.text.extend(event.fields.get("effects").map(|effects| format!("; also: {effects}")));
-    event
+    fields.retain(|name, _| !HIDDEN.contains(&name.as_str()));
+    Observation { kind: kind.into(), text, fields }
 }
 
 fn to_map(fields: Fields) -> BTreeMap<String, String> {

@@ -2,6 +2,7 @@
 #
 #   scrape_configs:
 #     - job_name: asterism
+#       scrape_interval: 15s   # With the default of a minute, a change of leader can end an alert and page again.
 #       static_configs: [{ targets: ["10.0.0.1:9464", "10.0.0.2:9464", "10.0.0.3:9464"] }]
 #   rule_files: [alerts.yml]
 #

@@ -10,4 +10,4 @@ pub mod history;
 pub mod process;
 pub mod protocol;
 
-pub use asterism_simulation::{batch, sim};
+pub use asterism_simulation::{batch, laws, sim};

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod broadcast;
+mod laws;
 mod promises;
 mod regressions;
 mod seeds;

@@ -62,7 +62,7 @@ fn trouble_between_pools_stays_between_pools() {
 
 #[test]
 fn slow_whatever_is_broken_is_caught() {
-    for broken in Breakage::ALL {
+    for broken in Breakage::ALL.iter().filter(|it| !it.needs_trials()) {
         let options = Options { broken: Some(*broken), ..Options::default() };
         // With seed 1, `kept-ports` takes a minute. `guests-hidden` shows in 3 of 100 seeds, and
         // `beacons-silent` in about 1.

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use asterism_chaos::{process, protocol, sim};
+use asterism_chaos::{laws, process, protocol, sim};
 use clap::{Args, ValueEnum as _};
 
 use super::process::run_apart;
@@ -45,7 +45,14 @@ pub fn self_test(arguments: &SelfTestArguments) -> anyhow::Result<bool> {
     };
     for broken in sim::Breakage::ALL {
         let options = sim::Options { broken: Some(*broken), ..sim::Options::default() };
-        judge(broken.to_string(), &|seed| Some(sim::run(seed, &options).violation?.oracle.to_string()))?;
+        judge(broken.to_string(), &|seed| {
+            let violation = match broken.needs_trials() {
+                // The seed of a trial is its number.
+                true => laws::trials().into_iter().find(|trial| trial.seed == seed)?.run(&options).violation,
+                false => sim::run(seed, &options).violation,
+            };
+            Some(violation?.oracle.to_string())
+        })?;
     }
     for broken in protocol::Breakage::value_variants() {
         let options = protocol::Options { broken: Some(*broken), ..protocol::Options::default() };

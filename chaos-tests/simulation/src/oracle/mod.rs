@@ -32,5 +32,6 @@ pub struct Oracles {
     outdated: confirmed::Outdated,
     /// See [`sites`].
     pub are_pools_watched: bool,
+    sickness: sickness::Sickness,
     pub unicast: unicast::Unicast,
 }

@@ -101,6 +101,36 @@ breakages! {
     MemberEndsUnflushed "member-ends-unflushed",
     /// Switches ignore flushes of a link's end in the trunk's bridge.
     TrunkEndsUnflushed "trunk-ends-unflushed",
+    /// Sessions don't report that the counters of a stopped switch stand still.
+    QuietUnreported "quiet-unreported",
+    /// Alarms about a host name its neighbour.
+    AlarmsMisplaced "alarms-misplaced",
+    /// Loss on a host that still answers is only a warning.
+    LossIsWarning "loss-is-warning",
+    /// Switches that can't call the leader seem to pass all test packets.
+    UnmeasuredIsClean "unmeasured-is-clean",
+    /// The state keeps of each alarm only its id and severity, so a new leader can't tell what it is about.
+    AlarmsForgotten "alarms-forgotten",
+    /// A wait ignores loss on tunnels that are up.
+    WaitsIgnoreLoss "waits-ignore-loss",
+    /// A wait also fails for a drained host without VMs.
+    WaitsCountMaintenance "waits-count-maintenance",
+}
+
+impl Breakage {
+    /// Whether only the trials of [`crate::laws`] can find it, and no seed.
+    pub fn needs_trials(self) -> bool {
+        matches!(
+            self,
+            Self::QuietUnreported
+                | Self::AlarmsMisplaced
+                | Self::LossIsWarning
+                | Self::UnmeasuredIsClean
+                | Self::AlarmsForgotten
+                | Self::WaitsIgnoreLoss
+                | Self::WaitsCountMaintenance
+        )
+    }
 }
 
 impl fmt::Display for Breakage {

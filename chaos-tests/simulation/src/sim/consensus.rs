@@ -76,6 +76,8 @@ pub enum Proposer {
     },
     /// The clock correction, which reads the state again after any answer.
     Timekeeping,
+    /// The recorder of alarms, which does the same.
+    Alarms,
 }
 
 /// The answer to a proposal.
@@ -230,7 +232,7 @@ impl World {
                 let news = OperatorEvent::Answered { attempt, answer };
                 self.later(delay, SimEvent::Operator(operator, news));
             }
-            Proposer::Timekeeping => {}
+            Proposer::Timekeeping | Proposer::Alarms => {}
         }
     }
 

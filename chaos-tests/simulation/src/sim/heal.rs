@@ -89,16 +89,22 @@ impl World {
         self.later(EXAMINED_EACH, SimEvent::Examines);
     }
 
-    /// Judges the last fault a minute after the cluster has got over the others, and repairs it.
+    /// Judges the last fault whenever the cluster rests, and repairs it a minute after the cluster has got
+    /// over the others.
     fn watch_sickness(&mut self, fault: usize, has_converged: bool) {
         let Some(healing) = &mut self.healing else { return };
         if has_converged || self.now.since(healing.since) > HEALS_WITHIN {
             healing.done_at.get_or_insert(self.now);
         }
-        if healing.done_at.take_if(|at| self.now.since(*at) >= sickness::FOUND_WITHIN).is_some() {
+        let is_due = healing.done_at.take_if(|at| self.now.since(*at) >= sickness::FOUND_WITHIN).is_some();
+        if is_due {
             healing.since = self.now;
-            let verdict = self.sickness_is_handled();
+        }
+        if is_due || has_converged {
+            let verdict = self.sickness_is_handled(is_due);
             self.judge("sickness", verdict);
+        }
+        if is_due {
             self.end_fault(fault);
         }
     }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use super::{
-    FaultKind, paths,
+    Fault, FaultKind, paths,
     world::{FIRST_PHASE, SimEvent, World},
 };
 
@@ -20,6 +20,14 @@ impl World {
         *self.tally.faults.entry(fault.kind).or_default() += 1;
         self.on.insert(number);
         self.later(fault.lasts, SimEvent::FaultEnds(number));
+    }
+
+    /// Injects a fault that is not planned, and is never repaired.
+    pub fn add_fault(&mut self, kind: FaultKind, place: usize, other: usize) {
+        self.plan.push(Fault { at: self.now, lasts: paths::LASTING, kind, place, other });
+        let number = self.plan.len() - 1;
+        assert!(self.hit(number), "{kind} has no target");
+        self.on.insert(number);
     }
 
     /// The replica that a fault targets.

@@ -3,9 +3,10 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use asterism_model::{Command, Effect, HostId, Operation, PoolId, Reply, Stamp};
+use asterism_model::{Command, Effect, HostId, NetworkState, Operation, PoolId, Reply, Stamp};
 use asterism_planner::{
-    Action, Event, Reconciler, Settings, Tick, diff, reconciler::ProposalOutcome, target,
+    Action, Event, HealthTimeouts, Reconciler, Settings, Tick, diff, reconciler::ProposalOutcome, target,
+    verify::View,
 };
 
 use super::{
@@ -68,7 +69,7 @@ impl World {
         self.propose(replica, command, Proposer::Claim { replica, incarnation });
     }
 
-    fn command_of(&self, replica: usize, operation: Operation) -> Command {
+    pub(crate) fn command_of(&self, replica: usize, operation: Operation) -> Command {
         Command { request: None, caller: None, at: self.wall_clock(replica), operation }
     }
 
@@ -119,6 +120,26 @@ impl World {
                 None
             }
         }
+    }
+
+    /// The leadership of the latest epoch, with its replica.
+    pub fn current_leader(&self) -> Option<(usize, &Leading)> {
+        let replica = self.consensus.leader?;
+        let LeaderState::Leading(leading) = &self.replicas[replica].leader_state else { return None };
+        (leading.epoch == self.consensus.state().epoch()).then_some((replica, leading))
+    }
+
+    /// Passes what the current leader knows to `read`. `None` without a leader.
+    pub fn with_view<T>(&self, read: impl FnOnce(&NetworkState, View<'_>) -> T) -> Option<T> {
+        let (replica, Leading { reconciler, .. }) = self.current_leader()?;
+        let view = View {
+            evidence: &reconciler.evidence(),
+            timeouts: &HealthTimeouts::default(),
+            now: self.tick(),
+            lanes: &reconciler.lanes(),
+            findings: reconciler.findings(),
+        };
+        Some(read(&self.replicas[replica].state, view))
     }
 
     pub fn tick(&self) -> Tick {

@@ -136,7 +136,7 @@ impl Machine {
 
     /// Whether its switch forwards.
     pub fn switches(&self) -> bool {
-        self.is_on() && self.dark.is_empty()
+        self.is_on() && self.dark.is_empty() && !self.db.is_stalled
     }
 
     fn next_row(&mut self) -> RowUuid {

@@ -31,6 +31,7 @@ pub mod session;
 mod sharing;
 mod shrink;
 mod sites;
+mod switches;
 mod time;
 mod trace;
 mod vlan_probes;

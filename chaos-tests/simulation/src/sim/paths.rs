@@ -30,21 +30,23 @@ impl Fault {
 }
 
 impl World {
-    /// In other runs, bridges for test packets don't exist, or never call.
-    pub fn measures_paths(&self) -> bool {
-        self.plan.iter().any(|fault| fault.kind.is_of_paths())
-    }
-
     pub fn defects_of(&self, machine: usize) -> impl Iterator<Item = Defect> {
         let faults = self.on.iter().map(|number| self.plan[*number]);
         faults.filter(move |it| it.place % self.machines.len() == machine).filter_map(|it| it.defect())
+    }
+
+    /// The defects that a packet between two machines passes.
+    pub fn defects_between(&self, one: usize, other: usize) -> impl Iterator<Item = Defect> {
+        let of_link = self.link_defect.filter(|_| self.machines[one].pool != self.machines[other].pool);
+        self.defects_of(one).chain(self.defects_of(other)).chain(of_link)
     }
 
     /// Whether a machine's bridge is connected to a replica.
     pub fn calls(&self, machine: usize, replica: usize) -> bool {
         let it = &self.machines[machine];
         let settings = it.db.rows.path_bridge.as_ref().and_then(|bridge| bridge.settings.as_ref());
-        self.measures_paths()
+        self.measures_paths
+            && (!self.are_calls_filtered || self.broken == Some(Breakage::UnmeasuredIsClean))
             && it.switches()
             && settings.is_some_and(|it| it.controller == callback(replica))
             && !it.management_cuts.values().any(|replicas| replicas.contains(&replica))
@@ -72,10 +74,10 @@ impl World {
         };
         let Direction { from, to, .. } = test.directions[0];
         let (one, other) = (machine(from.host)?, machine(to.host)?);
-        let (is_joined, is_blind) =
-            (self.is_joined(one, other), self.broken == Some(Breakage::DefectsUnseen));
-        let defects =
-            Vec::from_iter(self.defects_of(one).chain(self.defects_of(other)).filter(|_| !is_blind));
+        let is_joined = self.is_joined(one, other);
+        let is_blind = self.broken == Some(Breakage::DefectsUnseen)
+            || self.broken == Some(Breakage::UnmeasuredIsClean) && self.are_calls_filtered;
+        let defects = Vec::from_iter(self.defects_between(one, other).filter(|_| !is_blind));
         self.tally.count("tests of paths");
         Some(count(test, |_, size| {
             is_joined && !defects.iter().any(|it| it.drops(size, || self.rng.frames.below(1000)))

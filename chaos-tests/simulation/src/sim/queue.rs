@@ -30,6 +30,10 @@ impl<E> Queue<E> {
         self.heap.push(Reverse((at, self.last, place)));
     }
 
+    pub fn next_time(&self) -> Option<Time> {
+        self.heap.peek().map(|Reverse((at, ..))| *at)
+    }
+
     pub fn take(&mut self) -> Option<(Time, E)> {
         let Reverse((at, _, place)) = self.heap.pop()?;
         self.free.push(place);

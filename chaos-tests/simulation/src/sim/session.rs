@@ -105,7 +105,7 @@ impl World {
     }
 
     /// Whether a replica's packets reach a machine, which runs.
-    fn reaches(&self, replica: usize, machine: usize) -> bool {
+    pub(super) fn reaches(&self, replica: usize, machine: usize) -> bool {
         let it = &self.machines[machine];
         it.is_on() && !it.management_cuts.values().any(|cut| cut.contains(&replica))
     }
@@ -166,7 +166,7 @@ impl World {
     }
 
     /// Delivers a session's events to the leader in order.
-    fn inform(&mut self, id: u64, replica: usize, generation: u64, event: Event) {
+    pub(super) fn inform(&mut self, id: u64, replica: usize, generation: u64, event: Event) {
         let delay = self.rng.network.micros(20, 400);
         let at = self.now + delay;
         let at = match self.sessions.get_mut(&id) {
@@ -427,7 +427,7 @@ impl World {
         }
         let mut picture = self.picture(machine);
         picture.callback =
-            (self.has_firewalls || self.measures_paths()).then(|| super::firewalls::callback(replica));
+            (self.has_firewalls || self.measures_paths).then(|| super::firewalls::callback(replica));
         if self.calls(machine, replica) {
             self.inform(id, replica, generation, Event::Paths(PathNews::Called(host)));
         }

@@ -106,7 +106,7 @@ impl World {
     }
 
     /// Lets a VM run on its machine, which has the network's bridge.
-    pub(super) fn plug(&mut self, network: NetworkId, mac: Mac, vm: Vm) {
+    pub(crate) fn plug(&mut self, network: NetworkId, mac: Mac, vm: Vm) {
         self.add_port(vm.machine, network, mac, vm);
         self.segments.entry(network).or_default().vms.insert(mac, vm);
     }

@@ -12,7 +12,7 @@ use asterism_model::{
     SettingsChange, Timestamp, TransportName, XapiAccess, XapiTrust,
 };
 use asterism_planner::Event;
-use asterism_testkit::host::Link;
+use asterism_testkit::{host::Link, paths::Defect};
 
 use super::{
     Breakage, Fault, Options, Rng, Tally, Time, Violation,
@@ -61,6 +61,12 @@ pub struct World {
     /// Whether nearly each bridge gets a VM. Bridges without one can be deleted at any moment.
     pub has_many_vms: bool,
     pub has_firewalls: bool,
+    /// Whether bridges for test packets call the leader. Otherwise they don't exist, or never call.
+    pub measures_paths: bool,
+    /// Whether a filter keeps all switches from calling the controllers.
+    pub are_calls_filtered: bool,
+    /// What is wrong with all paths between pools.
+    pub link_defect: Option<Defect>,
     /// Whether leaders are busy, so that they get several events at once.
     pub has_batches: bool,
     pub last_mac: Mac,
@@ -121,6 +127,8 @@ pub enum SimEvent {
         connection: u64,
     },
     Show(u64),
+    /// The counters of a machine's switch have not changed for a while.
+    Quiet(usize),
     Executes(u64),
     Answers(u64, Event),
     OrderOverdue(u64),
@@ -149,6 +157,25 @@ impl World {
         let mut rng = Rng::of(seed, "layout");
         let replicas = options.replicas.unwrap_or_else(|| if rng.chance(80) { 3 } else { 5 });
         let pools = options.pools.unwrap_or_else(|| rng.choose(&[(3, 1), (5, 2), (3, 3)]));
+        let mut world = Self::without_hosts(seed, options, replicas, plan);
+        world.operators = (1..=rng.between(1, 3))
+            .map(|number| Operator::new(usize::try_from(number).unwrap_or(1) - 1, seed, options))
+            .collect();
+        world.bootstrap(&mut rng, pools, options.hosts);
+        world.create_vlans(pools);
+        if seed % 4 == 2 {
+            // Hosts with several networks then have slow tunnels and sentinels.
+            let bfd_budget = Some(ClusterSettings::BFD_BUDGET.0);
+            world.commit_at_start(Operation::ChangeSettings(SettingsChange {
+                bfd_budget,
+                ..Default::default()
+            }));
+        }
+        world
+    }
+
+    /// Creates an initialised cluster in which nothing is scheduled yet.
+    pub(crate) fn without_hosts(seed: u64, options: &Options, replicas: usize, plan: Vec<Fault>) -> Self {
         let mut frames = Rng::of(seed, "frames");
         let (ageing, has_many_vms) = (frames.choose(&[(3, AGEING), (1, SHORT_AGEING)]), frames.chance(75));
         let mut world = Self {
@@ -175,14 +202,15 @@ impl World {
             ageing,
             has_many_vms,
             has_firewalls: super::firewalls::stream(seed, 0, options).is_some(),
+            measures_paths: plan.iter().any(|fault| fault.kind.is_of_paths()),
+            are_calls_filtered: false,
+            link_defect: None,
             has_batches: super::leader_state::has_batches(seed),
             last_mac: 0,
             addresses: BTreeMap::new(),
             sides: Vec::new(),
             vlans: Vec::new(),
-            operators: (1..=rng.between(1, 3))
-                .map(|number| Operator::new(usize::try_from(number).unwrap_or(1) - 1, seed, options))
-                .collect(),
+            operators: Vec::new(),
             sessions: BTreeMap::new(),
             pool_sessions: BTreeMap::new(),
             orders: BTreeMap::new(),
@@ -200,44 +228,17 @@ impl World {
             events: 0,
             is_over: false,
         };
-        world.bootstrap(&mut rng, pools, options.hosts);
-        world.create_vlans(pools);
-        if seed % 4 == 2 {
-            // Hosts with several networks then have slow tunnels and sentinels.
-            let bfd_budget = Some(ClusterSettings::BFD_BUDGET.0);
-            world.commit_at_start(Operation::ChangeSettings(SettingsChange {
-                bfd_budget,
-                ..Default::default()
-            }));
-        }
+        world.commit_at_start(Operation::InitCluster { cluster: CLUSTER, name: name("lab") });
+        world.commit_at_start(Operation::RaiseLevel { level: FeatureLevel::HIGHEST });
+        world.commit_at_start(Operation::SetBfdSecret { secret: asterism_model::BfdSecret([7; 16]) });
         world
     }
 
-    /// Commits the initial pools and hosts.
+    /// Commits the initial pools and hosts, and schedules the faults and the work of operators and VMs.
     fn bootstrap(&mut self, rng: &mut Rng, pools: usize, hosts: Option<usize>) {
-        self.commit_at_start(Operation::InitCluster { cluster: CLUSTER, name: name("lab") });
-        self.commit_at_start(Operation::RaiseLevel { level: FeatureLevel::HIGHEST });
-        self.commit_at_start(Operation::SetBfdSecret { secret: asterism_model::BfdSecret([7; 16]) });
         for pool in 0..pools {
-            let label = name(&format!("p{}", pool + 1));
-            let first = self.machines.len();
-            for host in 0..hosts.unwrap_or_else(|| rng.choose(&[(2, 1), (4, 2), (4, 3), (1, 4)])) {
-                let label = HostRef { pool: label.clone(), host: name(&format!("h{}", host + 1)) };
-                let part = |number: usize| u8::try_from(number + 1).unwrap_or(u8::MAX);
-                let address = Ipv4Addr::new(10, 0, part(pool), part(host));
-                let number = self.machines.len();
-                self.machines.push(Machine::new(number, label, pool, address));
-                self.addresses.insert(address.into(), number);
-            }
-            if rng.chance(35) {
-                self.add_xapi_pool(label, pool, first);
-            } else {
-                self.commit_at_start(Operation::AddPool { name: label });
-                for machine in first..self.machines.len() {
-                    let operation = self.add_host(machine);
-                    self.commit_at_start(operation);
-                }
-            }
+            let hosts = hosts.unwrap_or_else(|| rng.choose(&[(2, 1), (4, 2), (4, 3), (1, 4)]));
+            self.add_pool(pool, hosts, rng.chance(35));
         }
         for fault in 0..self.plan.len() {
             self.queue.put(self.plan[fault].at, SimEvent::FaultBegins(fault));
@@ -249,6 +250,26 @@ impl World {
         self.queue.put(Time::millis(800), SimEvent::Probes);
         for operator in 0..self.operators.len() {
             self.act_later(operator);
+        }
+    }
+
+    pub(crate) fn add_pool(&mut self, pool: usize, hosts: usize, has_xapi: bool) {
+        let (label, first) = (name(&format!("p{}", pool + 1)), self.machines.len());
+        for host in 0..hosts {
+            let label = HostRef { pool: label.clone(), host: name(&format!("h{}", host + 1)) };
+            let part = |number: usize| u8::try_from(number + 1).unwrap_or(u8::MAX);
+            let address = Ipv4Addr::new(10, 0, part(pool), part(host));
+            let number = self.machines.len();
+            self.machines.push(Machine::new(number, label, pool, address));
+            self.addresses.insert(address.into(), number);
+        }
+        if has_xapi {
+            return self.add_xapi_pool(label, pool, first);
+        }
+        self.commit_at_start(Operation::AddPool { name: label });
+        for machine in first..self.machines.len() {
+            let operation = self.add_host(machine);
+            self.commit_at_start(operation);
         }
     }
 
@@ -270,7 +291,7 @@ impl World {
         self.sides.push(side);
     }
 
-    fn commit_at_start(&mut self, operation: Operation) {
+    pub(crate) fn commit_at_start(&mut self, operation: Operation) {
         self.commit(Command { request: None, caller: None, at: Timestamp(1), operation }, None);
     }
 
@@ -280,7 +301,16 @@ impl World {
 
     /// Runs until a check fails or the cluster has converged.
     pub fn run(&mut self) {
+        self.run_until(Time(u64::MAX));
+    }
+
+    /// Runs the events up to this time, unless a check fails first.
+    pub fn run_until(&mut self, end: Time) {
         while !self.is_over {
+            if self.queue.next_time().is_some_and(|at| at > end) {
+                self.now = end;
+                return;
+            }
             let Some((at, what)) = self.queue.take() else {
                 return self.judge("convergence", Err("the event queue is empty".into()));
             };
@@ -311,6 +341,7 @@ impl World {
             SimEvent::Dial(session) => self.dial(session),
             SimEvent::Silence { session, connection } => self.silence(session, connection),
             SimEvent::Show(session) => self.show(session),
+            SimEvent::Quiet(machine) => self.report_quiet(machine),
             SimEvent::Executes(order) => self.executes(order),
             SimEvent::Answers(order, event) => self.answers(order, event),
             SimEvent::OrderOverdue(order) => self.order_overdue(order),

@@ -1,0 +1,58 @@
+//! Switches that stop while their databases answer, and switches that can no longer call the leader.
+
+use std::time::Duration;
+
+use asterism_model::HostId;
+use asterism_planner::{Event, paths::PathNews};
+
+use super::{
+    Breakage,
+    world::{SimEvent, World},
+};
+
+/// How often a session reports that no counter of its host has changed, as in the product. BFD keeps the
+/// counters of a running switch changing.
+const QUIET: Duration = Duration::from_secs(10);
+
+impl World {
+    /// Stops the switches of these machines at once. Each database keeps the last states of its tunnels.
+    pub fn stop_switches(&mut self, machines: impl Iterator<Item = usize>) {
+        for machine in machines {
+            self.machines[machine].db.is_stalled = true;
+            self.later(QUIET, SimEvent::Quiet(machine));
+        }
+        self.rewire();
+    }
+
+    /// Tells each leader that reads a stopped switch that its counters stand still.
+    pub(super) fn report_quiet(&mut self, machine: usize) {
+        self.later(QUIET, SimEvent::Quiet(machine));
+        if self.machines[machine].serves() && self.broken != Some(Breakage::QuietUnreported) {
+            let reads = |world: &Self, replica| world.reaches(replica, machine);
+            self.inform_leaders(machine, reads, |_host| Event::Wake); // QUIET
+        }
+    }
+
+    /// Tells the leaders which bridges for test packets are no longer connected to them.
+    pub fn report_lost_calls(&mut self) {
+        for machine in 0..self.machines.len() {
+            let has_hung_up = |world: &Self, replica| !world.calls(machine, replica);
+            self.inform_leaders(machine, has_hung_up, |host| Event::Paths(PathNews::HungUp(host)));
+        }
+    }
+
+    fn inform_leaders(
+        &mut self,
+        machine: usize,
+        is_concerned: impl Fn(&Self, usize) -> bool,
+        event: impl Fn(HostId) -> Event,
+    ) {
+        for id in self.sessions_to(machine) {
+            let session = &self.sessions[&id];
+            let (replica, generation, host) = (session.replica, session.generation, session.host);
+            if is_concerned(self, replica) {
+                self.inform(id, replica, generation, event(host));
+            }
+        }
+    }
+}

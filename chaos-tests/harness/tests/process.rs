@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use asterism_chaos::{
-    process::{Breakage, Options, Outcome, Planned, RunReport, disk::Disk, run},
+    process::{Breakage, Options, Outcome, Planned, RunReport, Timeline, disk::Disk, run},
     sim::Rng,
 };
 use asterism_lab::{
@@ -125,28 +125,44 @@ fn a_flapping_link_is_told_and_both_a_false_and_a_missing_alarm_are_found() {
     });
 }
 
+/// With these seeds, the port of the preferred center drops large packets. Its deadlines pass under the first leader.
 #[test]
-fn a_sick_port_keeps_one_alarm_and_fails_verify_through_a_change_of_leaders() {
+fn a_sick_center_keeps_the_laws_through_a_change_of_leaders_and_planted_bugs_do_not() {
     end_to_end!(|| {
-        let plan = [(0, 0, 62_000, "sick-port"), (1, 40_000, 1_000, "kill-all")].map(
-            |(place, at_ms, lasts_ms, fault)| Planned {
+        let plan = [(0, 0, 62_000, "sick-port", 5), (1, 35_000, 1_000, "kill-all", 1)].map(
+            |(place, at_ms, lasts_ms, fault, seed)| Planned {
                 place,
                 at_ms,
                 lasts_ms,
                 fault: fault.into(),
-                seed: 1,
+                seed,
             },
         );
         let faults = Some(plan.iter().map(|planned| planned.fault.clone()).collect());
         let options =
-            Options { seed: 1, duration_s: 63, faults, pools: 1, xapi_pools: 0, ..Options::default() };
-        let report = run_and_check("sickness", &options, Some(plan.into()))?;
-        let mut alarms = report.timeline.unwrap().alarms;
-        alarms.retain(|it| it.kind.starts_with("sick") && it.at_ms < report.faults[0].until_ms);
-        assert!(
-            !alarms.is_empty() && alarms.iter().all(|it| it.id == alarms[0].id && !it.has_ended),
-            "{alarms:#?}"
-        );
+            Options { seed: 11, duration_s: 63, faults, pools: 1, xapi_pools: 0, ..Options::default() };
+        let timeline = run_and_check("sickness", &options, Some(plan.into()))?.timeline.unwrap();
+        let port = &timeline.sick_ports[0];
+        let mut alarms = timeline.alarms.iter().filter(|it| it.kind.starts_with("sick"));
+        assert!(alarms.all(|it| it.host == Some(port.host)), "{:#?}", timeline.alarms);
+        let planted = |plant: &dyn Fn(&mut Timeline)| {
+            let mut broken = timeline.clone();
+            plant(&mut broken);
+            broken
+        };
+        let only_warns = planted(&|it| it.alarms.iter_mut().for_each(|alarm| alarm.is_critical = false));
+        assert_ne!(only_warns.judge_culprits(), []);
+        let forgets = planted(&|it| {
+            it.verdicts
+                .iter_mut()
+                .for_each(|verdict| verdict.is_well |= verdict.asked_ms > port.from_ms + 50_000);
+        });
+        assert_ne!(forgets.judge_lasting_alarms(), []);
+        let is_content = planted(&|it| it.waits.iter_mut().for_each(|wait| wait.is_well = true));
+        assert_ne!(is_content.judge_waits(), []);
+        let stays =
+            planted(&|it| it.sick_ports[0].samples.iter_mut().for_each(|sample| sample.lost = sample.sent));
+        assert_ne!(stays.judge_sick_centers(), [], "{:?}", timeline.faults);
         Ok(())
     });
 }

@@ -37,7 +37,10 @@ use asterism_lab::{
 
 pub use breakage::Breakage;
 pub use options::Options;
-pub use oracle::{AlarmEvent, Crossing, CrossingCause, Effect, Fault, MigrationRecord, Timeline, Verdict};
+pub use oracle::{
+    AlarmEvent, BfdLimit, Crossing, CrossingCause, Effect, Fault, MigrationRecord, Sample, SickPort,
+    Timeline, Verdict,
+};
 pub use plan::Planned;
 pub use record::{Call, CallOutcome, RoleSpan, Violation};
 pub use run_report::{FaultRecord, Outcome, Promise, RunReport, Silence, Waited};
@@ -119,7 +122,7 @@ fn execute(
         faults_ms: (faults_from_ms, healed_ms),
     };
     let timeline = oracle::timeline(world, &evidence)?;
-    let promises = oracle::judge(world, &evidence)?;
+    let promises = oracle::judge(world, &evidence, &timeline)?;
     let seen = record.seen();
     let report = RunReport {
         options: options.clone(),

@@ -10,7 +10,7 @@ use std::{
 use asterism_api::v1;
 use serde::{Deserialize, Serialize};
 
-use super::{AlarmEvent, Effect, Fault, Verdict, traffic::Roles};
+use super::{AlarmEvent, BfdLimit, Effect, Fault, SickPort, Verdict, traffic::Roles};
 use crate::history::{History, Moment, Names, Register};
 
 /// A failed check.
@@ -75,11 +75,15 @@ pub(super) struct Seen {
     pub sightings: Vec<RoleSpan>,
     pub roles: Roles,
     pub verdicts: Vec<Verdict>,
+    pub waits: Vec<Verdict>,
+    pub sick_ports: Vec<SickPort>,
     pub violations: Vec<Violation>,
     /// The text of each event, by position.
     pub events: BTreeMap<u64, String>,
     /// Those of alarms, by position.
     pub alarms: BTreeMap<u64, AlarmEvent>,
+    /// The changes of hosts' BFD intervals, by position.
+    pub bfd_limits: BTreeMap<u64, BfdLimit>,
     /// By node, the greatest term that it was ever in.
     terms: BTreeMap<u8, u64>,
     /// Nodes that lost their data, and with them their terms.
@@ -100,9 +104,12 @@ impl Record {
             sightings: Vec::new(),
             roles: Roles::default(),
             verdicts: Vec::new(),
+            waits: Vec::new(),
+            sick_ports: Vec::new(),
             violations: Vec::new(),
             events: BTreeMap::new(),
             alarms: BTreeMap::new(),
+            bfd_limits: BTreeMap::new(),
             terms: BTreeMap::new(),
             lost_data: BTreeSet::new(),
         };
@@ -177,6 +184,18 @@ impl Record {
     pub fn record_alarm(&self, event: &v1::Event) {
         if let Some(alarm) = AlarmEvent::of(event, self.now_ms()) {
             self.seen().alarms.entry(event.sequence).or_insert(alarm);
+        }
+    }
+
+    /// Keeps the first arrival of an event that slows a host's BFD, or makes it faster again.
+    pub fn record_bfd_limit(&self, event: &v1::Event) {
+        let field = |name| event.fields.get(name).filter(|_| event.kind == "host_bfd_limited");
+        let limit = || {
+            let host = format!("{}/{}", field("pool")?, field("host")?).parse().ok()?;
+            Some(BfdLimit { host, at_ms: self.now_ms(), min_ms: field("min_ms")?.parse().ok()? })
+        };
+        if let Some(limit) = limit() {
+            self.seen().bfd_limits.entry(event.sequence).or_insert(limit);
         }
     }
 

@@ -131,6 +131,10 @@ impl RunReport {
                 "verdicts" => promise.broken = timeline.judge_verdicts(),
                 "missed alarms" => promise.broken = timeline.judge_missed_alarms(),
                 "false alarms" => promise.broken = timeline.judge_false_alarms(&self.faults),
+                "culprits" => promise.broken = timeline.judge_culprits(),
+                "lasting alarms" => promise.broken = timeline.judge_lasting_alarms(),
+                "waits" => promise.broken = timeline.judge_waits(),
+                "sick centers" => promise.broken = timeline.judge_sick_centers(),
                 _ => {}
             }
         }

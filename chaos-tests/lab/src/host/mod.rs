@@ -63,6 +63,8 @@ pub enum Daemons {
     Both,
     /// Only the database stops; forwarding continues.
     Ovsdb,
+    /// Only the switch stops; the database answers with the switch's last reports.
+    Switch,
 }
 
 /// State of a host.
@@ -351,11 +353,9 @@ impl Host {
     }
 
     fn signal(&mut self, which: Daemons, signal: Signal) -> Result<()> {
-        let vswitchd = match which {
-            Daemons::Both => self.vswitchd.as_mut(),
-            Daemons::Ovsdb => None,
-        };
-        self.ovsdb.as_mut().into_iter().chain(vswitchd).try_for_each(|daemon| daemon.signal(signal))
+        let ovsdb = self.ovsdb.as_mut().filter(|_| which != Daemons::Switch);
+        let vswitchd = self.vswitchd.as_mut().filter(|_| which != Daemons::Ovsdb);
+        ovsdb.into_iter().chain(vswitchd).try_for_each(|daemon| daemon.signal(signal))
     }
 
     fn expect(&self, state: HostState, hint: &'static str) -> Result<()> {

@@ -1,11 +1,14 @@
-//! Hosts die, reboot with an empty database, hang, lose a path, and have a loose cable.
+//! Hosts die, reboot with an empty database, hang, lose a path, and have a loose cable. All switches stop.
 
 use std::time::Duration;
 
 use asterism_lab::{Daemons, HostName, Result, Underlay};
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
-use crate::{process::Effect, sim::Rng};
+use crate::{
+    process::{Effect, oracle::MINUTE_MS},
+    sim::Rng,
+};
 
 pub(super) const DEATH: Nemesis = Nemesis {
     name: "host-death",
@@ -89,6 +92,39 @@ fn hang(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     world.lab.freeze(host, Daemons::Ovsdb)?;
     Ok(Installed::of_host(host, format!("{host}'s database hangs"), move |world| world.lab.thaw(host))
         .with_effect(world, Effect::Unmanaged(host)))
+}
+
+/// No peer is left to contradict the states of tunnels in the databases. It outlasts the minute in which the
+/// leader must tell that.
+pub(super) const STOP: Nemesis = Nemesis {
+    name: "switches-stop",
+    about: "all switches stop at once, and their databases answer",
+    weight: 1,
+    lasts_ms: (MINUTE_MS + 3_000, MINUTE_MS + 8_000),
+    available: always,
+    inject: stop_switches,
+};
+
+fn stop_switches(world: &mut World, _: &mut Rng) -> Result<Injected> {
+    let hosts = world.free_hosts();
+    if hosts.len() < world.lab.hosts().count() {
+        return Ok(Injected::Skipped("a host already has a fault".into()));
+    }
+    for host in &hosts {
+        world.record.begin(Effect::HostDown(*host));
+        world.lab.freeze(*host, Daemons::Switch)?;
+    }
+    let installed =
+        Installed { hosts: hosts.iter().copied().collect(), ..Installed::passed("all switches stop".into()) };
+    let heal = move |world: &mut World| {
+        // The first switch that runs again ends the fault: it contradicts the others.
+        world.record.end(Effect::SwitchesStopped);
+        hosts.iter().try_for_each(|host| world.lab.thaw(*host))?;
+        hosts.iter().for_each(|host| world.record.end(Effect::HostDown(*host)));
+        Ok(())
+    };
+    world.record.begin(Effect::SwitchesStopped);
+    Ok(Injected::Installed(Installed { heal: Box::new(heal), ..installed }))
 }
 
 /// Cuts the path between two hosts, which still reach all others.

@@ -97,6 +97,7 @@ pub const ALL: &[&Nemesis] = &[
     &host::REBOOT,
     &host::FREEZE,
     &host::HANG,
+    &host::STOP,
     &host::PATH,
     &host::FLAP,
     &sickness::SICK,

@@ -7,6 +7,7 @@ mod delays;
 mod fences;
 mod foreign;
 mod interfaces;
+mod laws;
 mod logs;
 mod records;
 mod service;
@@ -20,7 +21,7 @@ use std::{
 
 use asterism_lab::{
     AllRows, Result,
-    probe::{Gap, LateAnswer, Leak},
+    probe::{self, LateAnswer, Leak},
     scenario::Tally,
 };
 
@@ -33,8 +34,11 @@ use super::{
 };
 
 pub use alarms::AlarmEvent;
-pub(super) use silences::timeline;
-pub use silences::{Crossing, CrossingCause, Effect, Fault, MigrationRecord, Timeline, Verdict};
+pub(super) use laws::MINUTE_MS;
+pub use silences::{
+    BfdLimit, Crossing, CrossingCause, Effect, Fault, MigrationRecord, Sample, SickPort, Timeline, Verdict,
+};
+pub(super) use silences::{Gap, timeline};
 
 /// Copies of one frame at one VM that indicate a loop rather than an uplink change.
 const RING: u8 = 5;
@@ -43,7 +47,7 @@ const RING: u8 = 5;
 pub(super) struct Evidence<'a> {
     /// Rows before the first fault.
     pub rows: &'a AllRows,
-    pub gaps: Vec<Gap>,
+    pub gaps: Vec<probe::Gap>,
     /// The forbidden probes that have arrived.
     pub leaks: Vec<Leak>,
     pub forbidden_rounds: usize,
@@ -62,7 +66,7 @@ pub(super) struct Evidence<'a> {
 ///
 /// # Errors
 /// When a host or a log can't be read.
-pub(super) fn judge(world: &mut World, evidence: &Evidence<'_>) -> Result<Vec<Promise>> {
+pub(super) fn judge(world: &mut World, evidence: &Evidence<'_>, timeline: &Timeline) -> Result<Vec<Promise>> {
     for host in world.lab.host_names() {
         world.keep_journal(host)?;
     }
@@ -105,7 +109,7 @@ pub(super) fn judge(world: &mut World, evidence: &Evidence<'_>) -> Result<Vec<Pr
     seen.judge("linearizable", at_ms, order);
     seen.judge("linearizable", at_ms, budget);
     let frames = format!("{} broadcasts received, {} twice", heard.heard, heard.twice);
-    Ok(promises(&seen, &frames, (fences.0, records.0), world, evidence))
+    Ok(promises(&seen, &frames, (fences.0, records.0), world, evidence, timeline))
 }
 
 /// Every promise, in the order of the table in chaos-tests/README.md.
@@ -115,6 +119,7 @@ fn promises(
     (fences, records): (usize, usize),
     world: &World,
     evidence: &Evidence<'_>,
+    timeline: &Timeline,
 ) -> Vec<Promise> {
     let writes = seen.history.done.iter().filter(|done| done.is_write).count();
     let reads = seen.history.done.len() - writes;
@@ -129,8 +134,11 @@ fn promises(
         format!("{} rounds of forbidden probes in {network}, {passed} passed", evidence.forbidden_rounds);
     let (vms, idle) = (world.lab.vms().count(), world.lab.vms().filter(|vm| vm.only_answers()).count());
     let silences = format!("{vms} VMs, of which {idle} only answer; {} migrations", world.migrations.len());
+    let stops = timeline.faults.iter().filter(|fault| fault.effect == Effect::SwitchesStopped).count();
+    let lasting = format!("{} sick ports, {stops} stops of all switches", seen.sick_ports.len());
+    let reached = seen.waits.iter().filter(|wait| wait.is_well).count();
     let preferred = preferred_host(&world.options);
-    let of: [(&str, String); 33] = [
+    let of: [(&str, String); 37] = [
         ("faults happen", "the faults requested by name".into()),
         ("linearizable", history),
         ("exactly once", format!("{writes} writes")),
@@ -158,6 +166,13 @@ fn promises(
         ("verdicts", format!("{} of verify, {well} of them good", seen.verdicts.len())),
         ("missed alarms", format!("{} gaps", evidence.gaps.len())),
         ("false alarms", format!("{} events of alarms", seen.alarms.len())),
+        ("culprits", lasting.clone()),
+        ("lasting alarms", lasting),
+        ("waits", format!("{} waits, {reached} of them good", seen.waits.len())),
+        (
+            "sick centers",
+            format!("{} large probes after their deadlines", timeline.probes_around_sick_ports()),
+        ),
         ("heals", format!("{controllers} controllers, {hosts} hosts")),
         ("all pairs", format!("{} VMs", world.lab.vms().count())),
         ("failback", preferred.map_or("no preferred host".into(), |host| format!("to {host}"))),

@@ -1,5 +1,5 @@
 //! Compares `verify` with the probes: it must not say that all is well while a pair stays silent. No fault
-//! excuses that.
+//! excuses that. Only switches that stop all at once get more time, and [`super::laws`] judges them.
 
 use super::{Effect, Timeline, silences::Gap};
 use crate::process::Violation;
@@ -22,6 +22,10 @@ impl Timeline {
                 && verdict.asked_ms > gap.from_ms + NOTICE_MS
                 && verdict.answered_ms + ARP_MS < gap.until_ms
                 && !self.has_stopped_vm(gap, verdict.asked_ms - NOTICE_MS, verdict.answered_ms)
+                && !self.faults.iter().any(|fault| {
+                    fault.effect == Effect::SwitchesStopped
+                        && fault.overlaps(verdict.asked_ms - NOTICE_MS, verdict.answered_ms)
+                })
         })?;
         let what = format!(
             "`verify {}` said that all is well, but {} was silent from {} to {} ms",

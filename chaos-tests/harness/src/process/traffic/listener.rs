@@ -34,6 +34,7 @@ pub(super) async fn listen(mut client: Client, record: Arc<Record>, ending: Endi
             match timeout(EACH, events.next()).await {
                 Ok(Ok(Some(event))) => {
                     record.record_alarm(&event);
+                    record.record_bfd_limit(&event);
                     record.record_event(last, event.sequence, event.text);
                     last = event.sequence;
                 }

@@ -1,5 +1,5 @@
-//! The client workload: operators, a watcher per replica, two event listeners and `verify`. All use the real
-//! client in the operator's namespace.
+//! The client workload: operators, a watcher per replica, two event listeners, `verify` and waits. All use
+//! the real client in the operator's namespace.
 
 mod caller;
 mod listener;
@@ -7,6 +7,7 @@ mod networks;
 mod operator;
 mod roles;
 mod verifier;
+mod waiter;
 mod watcher;
 
 use std::sync::Arc;
@@ -73,6 +74,7 @@ impl Traffic {
                 tasks.spawn_local(Watcher::new(&at, &seen, *node, ending.clone()).work());
             }
             tasks.spawn_local(verifier::verify(at.clone(), seen.clone(), ending.clone()));
+            tasks.spawn_local(waiter::wait(at.clone(), seen.clone(), ending.clone()));
             let backwards: Vec<u8> = at.nodes().iter().rev().copied().collect();
             for nodes in [at.nodes(), &backwards] {
                 tasks.spawn_local(listen(at.client(nodes, listener::TIMEOUT), seen.clone(), ending.clone()));

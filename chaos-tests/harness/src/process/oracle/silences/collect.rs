@@ -37,7 +37,7 @@ pub(in crate::process) fn timeline(world: &World, evidence: &Evidence<'_>) -> Re
         Ok(Gap {
             later_hosts: meanwhile.filter_map(|it| Some(it.hosts?.1)).collect(),
             is_idle: world.lab.vm(&gap.to)?.only_answers(),
-            pair: pair_name(&gap.from, &gap.to),
+            pair: Gap::pair_of(&gap.from, &gap.to),
             hosts: vms.map(|name| world.host_of(name, from_ms)).collect::<Result<_>>()?,
             is_main: !gap.from.starts_with(OTHER) && !is_bystander,
             is_bystander,
@@ -48,7 +48,11 @@ pub(in crate::process) fn timeline(world: &World, evidence: &Evidence<'_>) -> Re
     let mut gaps = evidence.gaps.iter().map(gap).collect::<Result<Vec<_>>>()?;
     gaps.sort_by_key(|gap| gap.from_ms);
     let gateway_pool = gateway_pool(&world.options);
-    let verdicts = world.record.seen().verdicts.clone();
+    let (verdicts, waits, sick_ports, bfd_limits) = {
+        let seen = world.record.seen();
+        let bfd_limits = seen.bfd_limits.values().copied().collect();
+        (seen.verdicts.clone(), seen.waits.clone(), seen.sick_ports.clone(), bfd_limits)
+    };
     let mut alarms = Vec::from_iter(world.record.seen().alarms.values().cloned());
     if world.options.broken == Some(Breakage::FlapsIgnored) {
         alarms.retain(|alarm| alarm.kind != "flapping");
@@ -73,6 +77,9 @@ pub(in crate::process) fn timeline(world: &World, evidence: &Evidence<'_>) -> Re
         gaps,
         verdicts,
         alarms,
+        waits,
+        sick_ports,
+        bfd_limits,
         leaks,
         opened,
         stalls,
@@ -131,7 +138,7 @@ fn stalls(world: &World, evidence: &Evidence<'_>, faults: &[Fault]) -> Result<Ve
         }
         let mut outages = faults.iter().filter(|fault| matches!(fault.effect, Effect::HostDown(_)));
         if !outages.any(|outage| stall.overlaps(outage.until_ms.saturating_sub(STEP_MS), outage.until_ms)) {
-            stalls.push((Stalled::Pair(pair_name(&flow.from, &flow.to)), stall));
+            stalls.push((Stalled::Pair(Gap::pair_of(&flow.from, &flow.to)), stall));
         }
     }
     stalls.retain(|(_, stall)| busy.iter().any(|busy| busy.overlaps(stall.from_ms, stall.until_ms)));
@@ -144,10 +151,6 @@ fn slowed_from_ms(world: &World) -> Result<u64> {
     let first = journals.values().flat_map(|it| it.entries()).filter_map(|entry| entry.slowed_at).min();
     let unix_time = first.and_then(|at| at.duration_since(UNIX_EPOCH).ok());
     Ok(unix_time.map_or(world.record.now_ms(), |time| ms(time).saturating_sub(world.record.began_unix_ms)))
-}
-
-fn pair_name(from: &str, to: &str) -> String {
-    format!("{from} - {to}")
 }
 
 fn without_leader(world: &World, from_ms: u64) -> Vec<Fault> {

@@ -42,7 +42,7 @@ impl Case<'_> {
             // The host or path has returned, and the leader steers the bonds back.
             Effect::HostDown(_) | Effect::PathCut(..) => fault.until_ms <= self.gap.from_ms,
             Effect::NoLeader | Effect::Unmanaged(_) | Effect::SiteManagement | Effect::XapiDown(_) => false,
-            Effect::VmsStopped(_) | Effect::Migration | Effect::VmPaused => false,
+            Effect::VmsStopped(_) | Effect::SwitchesStopped | Effect::Migration | Effect::VmPaused => false,
         }
     }
 

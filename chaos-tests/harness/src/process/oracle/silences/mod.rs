@@ -9,6 +9,7 @@ mod collect;
 mod crossings;
 mod flushes;
 mod leaks;
+mod sickness;
 mod stalls;
 #[cfg(test)]
 mod tests;
@@ -20,6 +21,7 @@ use crate::process::{Silence, Violation};
 
 pub(in crate::process) use collect::timeline;
 pub use crossings::{Crossing, CrossingCause};
+pub use sickness::{BfdLimit, Sample, SickPort};
 pub use timeline::{Effect, Fault, Gap, MigrationRecord, Stalled, Timeline, Verdict};
 
 /// Both ends of a gap show up to one probe interval late, so its length is known to one interval.
@@ -37,8 +39,6 @@ const FLAPPING_VLAN_FAILOVER_MS: u64 = 34_000;
 const FLAPPING_WINDOW_MS: u64 = 60_000;
 /// On a link between pools that has lost packets, BFD waits for up to 30 packets instead of 3.
 const LOSSY_LINK_MS: u64 = 2_700;
-/// A center that loses packets hands over.
-const SICK_CENTER_MS: u64 = 60_000;
 /// A BFD session goes down, and comes up again with one packet a second.
 const BFD_RESTART_MS: u64 = 2_500;
 /// An election, and the start of BFD on the new tunnels.
@@ -82,6 +82,22 @@ impl Timeline {
         }
         (silences, violations)
     }
+
+    /// Whether one of the selected faults may cost this pair probes in this time.
+    pub(super) fn may_be_interrupted(&self, span: &Gap, is_selected: impl Fn(Effect) -> bool) -> bool {
+        Case::new(self, span).may_be_interrupted(is_selected)
+    }
+
+    /// Whether one of the selected faults is active in this time, or the leader has yet to notice its end.
+    pub(super) fn is_disturbed(
+        &self,
+        from_ms: u64,
+        until_ms: u64,
+        is_selected: impl Fn(Effect) -> bool,
+    ) -> bool {
+        let mut faults = self.faults.iter().filter(|fault| is_selected(fault.effect));
+        faults.any(|fault| fault.from_ms <= until_ms && from_ms <= noticed_at(fault) + REPAIR_MS)
+    }
 }
 
 /// One gap, with the faults of its network that began before it ended.
@@ -96,6 +112,8 @@ struct Case<'a> {
     has_witness: bool,
     slowed_from_ms: u64,
     crossings: &'a [Crossing],
+    sick_ports: &'a [SickPort],
+    bfd_limits: &'a [BfdLimit],
 }
 
 struct ActiveFault {
@@ -133,9 +151,11 @@ impl<'a> Case<'a> {
             active: Vec::new(),
             gateway_pool,
             has_standbys: timeline.hosts_per_pool > 1,
-            has_witness: timeline.hosts_per_pool > 2,
+            has_witness: timeline.has_witness(),
             slowed_from_ms: timeline.slowed_from_ms,
             crossings: &timeline.crossings,
+            sick_ports: &timeline.sick_ports,
+            bfd_limits: &timeline.bfd_limits,
         };
         let all =
             case.faults.iter().map(|it| ActiveFault { fault: *it, recovered_ms: case.recovered_at(it) });
@@ -184,14 +204,7 @@ impl<'a> Case<'a> {
                 return Some(own.max(self.failover(fault, start)));
             }
             Effect::HostDown(_) | Effect::PathCut(..) => return Some(self.failover(fault, start)),
-            Effect::Sick(host)
-                if is_own(host)
-                    || !self.has_witness
-                    || start <= self.postponed(fault.from_ms, fault.from_ms + SICK_CENTER_MS, fault) =>
-            {
-                (self.recovered_at(fault), "a host on the path loses packets")
-            }
-            Effect::Sick(_) => return Some(self.failover(fault, start)),
+            Effect::Sick(host) => return Some(self.limit_of_sick(fault, host, start)),
             Effect::LinkDown(_) => {
                 let own = Limit { until_ms: with_leader(BFD_RESTART_MS), promise: "the root loses the VLAN" };
                 return Some(own.max(self.failover(fault, start)));
@@ -225,7 +238,9 @@ impl<'a> Case<'a> {
             Effect::SiteTransport => return self.limit_inside_pool(fault, start),
             Effect::Migration => return Some(self.limit_of_migration(fault)),
             Effect::VmPaused => (self.recovered_at(fault), "the VM's migration is aborted"),
-            Effect::Move(_) | Effect::Disabled(_) | Effect::VmsStopped(_) => return None,
+            Effect::Move(_) | Effect::Disabled(_) | Effect::VmsStopped(_) | Effect::SwitchesStopped => {
+                return None;
+            }
             Effect::Unmanaged(_) | Effect::XapiDown(_) | Effect::NoLeader | Effect::SiteManagement => {
                 return None;
             }
@@ -268,7 +283,7 @@ impl<'a> Case<'a> {
         let may_be_lossy = self.is_between_pools()
             && self.slowed_from_ms <= start + FAILOVER_MS
             && earlier.any(|other| other.effect == Effect::SiteTransport);
-        let late_ms = if may_be_lossy { LOSSY_LINK_MS } else { 0 };
+        let late_ms = self.slow_bfd_ms(failure, start) + if may_be_lossy { LOSSY_LINK_MS } else { 0 };
         let is_over = start > failure.until_ms + BFD_RESTART_MS;
         if is_over || self.has_standbys && others.is_empty() {
             return Limit { until_ms: start + late_ms + self.failover_ms(), promise: "a host or path fails" };
@@ -291,6 +306,7 @@ impl<'a> Case<'a> {
             | Effect::Unmanaged(_)
             | Effect::XapiDown(_)
             | Effect::SiteManagement
+            | Effect::SwitchesStopped
             | Effect::VmsStopped(_) => noticed_at(fault),
             Effect::HostDown(_)
             | Effect::PathCut(..)
@@ -325,6 +341,7 @@ impl<'a> Case<'a> {
                 | Effect::VlanBroken(_)
                 | Effect::VlanGone
                 | Effect::VmsStopped(_)
+                | Effect::SwitchesStopped
                 | Effect::Disabled(_)
                 | Effect::Move(_)
                 | Effect::Conversion
@@ -352,6 +369,19 @@ impl<'a> Case<'a> {
     }
 }
 
+/// When the leader must have done work of this length. The work starts again after each fault that `hinders`
+/// it before it is due.
+pub(super) fn deadline(
+    faults: &[Fault],
+    from_ms: u64,
+    length_ms: u64,
+    hinders: impl Fn(Effect) -> bool,
+) -> u64 {
+    faults.iter().filter(|fault| hinders(fault.effect)).fold(from_ms + length_ms, |due_ms, fault| {
+        if fault.from_ms <= due_ms { due_ms.max(noticed_at(fault) + length_ms) } else { due_ms }
+    })
+}
+
 /// Such a stall only delays the switches.
 fn is_short_stall(fault: &Fault) -> bool {
     fault.effect == Effect::Stall && fault.length_ms() < BFD_STALL_MS
@@ -370,6 +400,7 @@ fn noticed_at(fault: &Fault) -> u64 {
         | Effect::VlanBroken(_)
         | Effect::VlanGone
         | Effect::VmsStopped(_)
+        | Effect::SwitchesStopped
         | Effect::Disabled(_)
         | Effect::Conversion
         | Effect::TunnelChange

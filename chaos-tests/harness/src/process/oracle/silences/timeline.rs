@@ -1,12 +1,12 @@
 //! A gap can be judged only together with what happened around it. The timeline has both, and is saved in
 //! `run.json`. Times are on the record's clock.
 
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
 use asterism_lab::HostName;
 use serde::{Deserialize, Serialize};
 
-use super::Crossing;
+use super::{BfdLimit, Crossing, SickPort};
 use crate::process::{
     AlarmEvent,
     setup::{BYSTANDER, MAIN, OTHER},
@@ -28,6 +28,14 @@ pub struct Timeline {
     pub verdicts: Vec<Verdict>,
     #[serde(default)]
     pub alarms: Vec<AlarmEvent>,
+    /// Whether waits for a change of the main network would have succeeded.
+    #[serde(default)]
+    pub waits: Vec<Verdict>,
+    #[serde(default)]
+    pub sick_ports: Vec<SickPort>,
+    /// Ordered by their times.
+    #[serde(default)]
+    pub bfd_limits: Vec<BfdLimit>,
     /// The times in which forbidden probes arrived.
     #[serde(default)]
     pub leaks: Vec<Gap>,
@@ -72,7 +80,7 @@ pub enum Stalled {
     Pair(String),
 }
 
-/// An answer of `verify` about one network.
+/// An answer of `verify`, or of a wait, about one network.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Verdict {
     pub network: String,
@@ -126,6 +134,8 @@ pub enum Effect {
     VlanGone,
     /// The last part of [`Self::HostDown`], in which only the VMs are missing.
     VmsStopped(HostName),
+    /// All switches hang while their databases answer. Each host also has a [`Self::HostDown`] meanwhile.
+    SwitchesStopped,
     /// The host forwards, but can't be written.
     Unmanaged(HostName),
     /// The tunnels between sites are slow, lossy, saturated or cut.
@@ -153,6 +163,17 @@ pub enum Effect {
 }
 
 impl Timeline {
+    /// Whether a third host of the pool can tell which of two has a fault.
+    pub fn has_witness(&self) -> bool {
+        self.hosts_per_pool > 2
+    }
+
+    /// The last event of each alarm that stands at this time.
+    pub fn standing(&self, at_ms: u64) -> impl Iterator<Item = &AlarmEvent> {
+        let known = self.alarms.iter().filter(|alarm| alarm.at_ms <= at_ms);
+        BTreeMap::from_iter(known.map(|alarm| (&alarm.id, alarm))).into_values().filter(|it| !it.has_ended)
+    }
+
     /// The migrations of the gap's VMs.
     pub fn migrations_of(&self, gap: &Gap) -> impl Iterator<Item = Fault> {
         self.migrations.iter().filter(|it| gap.vms().any(|vm| vm == it.vm)).map(|it| match it.hosts {
@@ -163,6 +184,10 @@ impl Timeline {
 }
 
 impl Gap {
+    pub fn pair_of(from: &str, to: &str) -> String {
+        format!("{from} - {to}")
+    }
+
     pub fn network(&self) -> &'static str {
         match (self.is_main, self.is_bystander) {
             (true, _) => MAIN,
@@ -208,6 +233,11 @@ impl Effect {
         matches!(self, Self::Conversion | Self::TunnelChange)
     }
 
+    /// Whether no leader may see any host meanwhile.
+    pub fn hides_all(self) -> bool {
+        matches!(self, Self::NoLeader | Self::SiteManagement)
+    }
+
     /// The hosts that can't hold a role meanwhile.
     pub fn unfit_hosts(self) -> Vec<HostName> {
         match self {
@@ -222,7 +252,7 @@ impl Effect {
             Self::Unmanaged(_) | Self::XapiDown(_) | Self::NoLeader => Vec::new(),
             Self::SiteTransport | Self::SiteManagement | Self::VlanGone | Self::VmsStopped(_) => Vec::new(),
             Self::Move(_) | Self::Conversion | Self::TunnelChange | Self::Stall => Vec::new(),
-            Self::Migration | Self::VmPaused => Vec::new(),
+            Self::Migration | Self::VmPaused | Self::SwitchesStopped => Vec::new(),
         }
     }
 }
@@ -238,6 +268,7 @@ impl fmt::Display for Fault {
             Effect::VlanBroken(host) => write!(f, "the VLAN does not pass at {host}"),
             Effect::VlanGone => write!(f, "no host has the VLAN"),
             Effect::VmsStopped(host) => write!(f, "the VMs of {host} are stopped"),
+            Effect::SwitchesStopped => write!(f, "all switches have stopped"),
             Effect::Unmanaged(host) => write!(f, "{host} can't be written"),
             Effect::SiteTransport => write!(f, "bad transport links between sites"),
             Effect::SiteManagement => write!(f, "bad management links between sites"),

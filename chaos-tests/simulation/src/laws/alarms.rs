@@ -75,6 +75,7 @@ fn alarm(state: &NetworkState, entry: &Entry, since: Timestamp) -> Alarm {
     let fields = [
         ("id", Some(entry.id.clone())),
         ("alarm", Some(problem.kind.to_string())),
+        ("about", entry.id.split_once(':').map(|(_, object)| object.to_owned())),
         ("what", Some(problem.text.clone())),
         ("remedy", Some(problem.remedy.clone())),
         ("host", problem.host.map(|host| state.host_label(host))),

@@ -25,7 +25,7 @@ use std::{fmt, time::Duration};
 
 pub use trouble::Trouble;
 
-use self::{alarms::Recorder, evidence::Floor, roles::Roles, traffic::Traffic, waits::Waits};
+use self::{alarms::Recorder, evidence::Floor, roles::Roles, traffic::Traffic};
 use crate::sim::{Options, Tally, Violation, world::World};
 
 /// The interval at which the product's leader looks for alarms.
@@ -109,7 +109,6 @@ struct Run {
     traffic: Traffic,
     floor: Floor,
     roles: Roles,
-    waits: Waits,
 }
 
 impl Run {
@@ -121,7 +120,6 @@ impl Run {
             traffic: Traffic::default(),
             floor: Floor::default(),
             roles: Roles::default(),
-            waits: Waits::default(),
         }
     }
 
@@ -148,7 +146,7 @@ impl Run {
         let verdicts = [
             ("told", told::judge(world, traffic, &report)),
             ("evidence", self.floor.judge(world, traffic, &report)),
-            ("waits", self.waits.judge(world, &report)),
+            ("waits", waits::judge(world, &report)),
             ("roles", self.roles.judge(world, traffic)),
         ];
         for (oracle, verdict) in verdicts {

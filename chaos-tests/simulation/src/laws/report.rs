@@ -8,7 +8,8 @@ use std::{
 use asterism_model::{NetworkId, NetworkState, problem::Harm};
 use asterism_planner::{
     harm::{Assessed, assess},
-    verify::{Problem, Severity, View, pending, unproven_mtu, verify},
+    verify::{Problem, Severity, View, verify, verify_within},
+    waits::Change,
 };
 
 use crate::sim::{Breakage, world::World};
@@ -51,7 +52,7 @@ impl Report {
 
     /// The problems that get an alarm if they last.
     pub fn alarms(&self) -> impl Iterator<Item = &Entry> {
-        self.list.iter().filter(|entry| !entry.has_cause && entry.problem.harm > Harm::None)
+        self.list.iter().filter(|entry| !entry.has_cause && entry.problem.harm >= Harm::Risk)
     }
 }
 
@@ -80,15 +81,18 @@ impl Entry {
 /// The last step of `--wait verified`, as the daemon takes it for a change of this network.
 fn wait(world: &World, state: &NetworkState, view: View<'_>, network: NetworkId) -> Option<String> {
     let (networks, no_hosts) = (BTreeSet::from([network]), BTreeSet::new());
-    let mut problems = pending(state, view, &networks, &no_hosts);
+    let change = Change::new(state, view, &networks, &networks, &no_hosts);
+    let found = verify_within(state, view, &change.scope()).problems;
+    let of_maintenance = found.iter().filter(|problem| {
+        world.broken == Some(Breakage::WaitsCountMaintenance)
+            && problem.host.is_some_and(|host| state.hosts()[&host].is_in_maintenance())
+    });
+    let mut obstacles = Vec::from_iter(of_maintenance.cloned());
+    obstacles.extend(change.obstacles(assess(state, view, found)));
     if world.broken == Some(Breakage::WaitsIgnoreLoss) {
-        problems.retain(|problem| !problem.kind.is_measured());
-    } else if world.broken == Some(Breakage::WaitsCountMaintenance) {
-        let is_drained = |it: &Problem| it.host.is_some_and(|host| state.hosts()[&host].is_in_maintenance());
-        problems.extend(verify(state, view, Some(network)).problems.into_iter().filter(is_drained));
+        obstacles.retain(|problem| !problem.kind.is_measured());
     }
-    let first = problems.into_iter().next().map(|problem| problem.text);
-    first.or_else(|| unproven_mtu(state, view.evidence, &networks, &networks, &no_hosts))
+    obstacles.into_iter().next().map(|problem| problem.text)
 }
 
 impl fmt::Display for Report {

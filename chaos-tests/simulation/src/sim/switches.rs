@@ -1,35 +1,30 @@
 //! Switches that stop while their databases answer, and switches that can no longer call the leader.
 
-use std::time::Duration;
-
 use asterism_model::HostId;
-use asterism_planner::{Event, paths::PathNews};
+use asterism_planner::{Event, paths::PathNews, timing::SWITCH_QUIET};
 
 use super::{
     Breakage,
     world::{SimEvent, World},
 };
 
-/// How often a session reports that no counter of its host has changed, as in the product. BFD keeps the
-/// counters of a running switch changing.
-const QUIET: Duration = Duration::from_secs(10);
-
 impl World {
     /// Stops the switches of these machines at once. Each database keeps the last states of its tunnels.
     pub fn stop_switches(&mut self, machines: impl Iterator<Item = usize>) {
         for machine in machines {
             self.machines[machine].db.is_stalled = true;
-            self.later(QUIET, SimEvent::Quiet(machine));
+            self.later(SWITCH_QUIET, SimEvent::Quiet(machine));
         }
         self.rewire();
     }
 
-    /// Tells each leader that reads a stopped switch that its counters stand still.
+    /// Tells each leader that reads a stopped switch that its counters stand still. BFD keeps those of a
+    /// running switch changing.
     pub(super) fn report_quiet(&mut self, machine: usize) {
-        self.later(QUIET, SimEvent::Quiet(machine));
+        self.later(SWITCH_QUIET, SimEvent::Quiet(machine));
         if self.machines[machine].serves() && self.broken != Some(Breakage::QuietUnreported) {
             let reads = |world: &Self, replica| world.reaches(replica, machine);
-            self.inform_leaders(machine, reads, |_host| Event::Wake); // QUIET
+            self.inform_leaders(machine, reads, |host| Event::SwitchQuiet { host });
         }
     }
 

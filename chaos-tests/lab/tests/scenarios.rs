@@ -29,7 +29,6 @@ scenarios! {
     standbys_and_the_root_die_without_controllers: "standby-dies" "root-dies",
     a_dead_star_center_and_a_dead_root_are_replaced_and_return: "center-replaced" "root-replaced",
     root_and_star_center_die_with_and_without_controllers: "both-replaced" "root-and-center-die",
-    hosts_return_from_detours: "detour",
     centers_are_drained_and_moved: "drain" "move-pool-center" "move-center",
     centers_are_moved_among_few_hosts: "few-hosts",
     resilience_is_switched_and_single_stars_are_repaired: "resilience" "single-dies",

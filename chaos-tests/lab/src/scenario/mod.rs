@@ -19,7 +19,7 @@ mod testbed;
 
 pub use ast::Scenario;
 pub use broadcasters::Broadcasters;
-pub use outcome::Measured;
+pub use outcome::{LOOP_COPIES, Measured};
 pub use parse::parse;
 pub use results::Results;
 pub use run::{RunOptions, run};

@@ -71,7 +71,7 @@ pub(super) struct Writes {
 }
 
 /// Number of copies of one frame that indicates a loop.
-const LOOP_COPIES: u8 = 5;
+pub const LOOP_COPIES: u8 = 5;
 
 /// Records each violated promise. `concerned` returns whether a host is in the given places.
 pub(super) fn judge(

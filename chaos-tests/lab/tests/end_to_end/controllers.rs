@@ -2,7 +2,7 @@
 
 use std::{fs, time::Duration};
 
-use asterism_lab::{Controller, Lab, Result, wait};
+use asterism_lab::{Controller, Lab, wait};
 
 use super::stage::{self, Before, CALM, PATIENCE, end_to_end, wait_for_output, wait_for_text};
 
@@ -11,26 +11,10 @@ const NETWORK: &str = "blue";
 const REPAIR: Duration = Duration::from_secs(15);
 
 #[test]
-fn exclusive_a_leader_failure_loses_no_packet_and_writes_no_row() {
-    end_to_end!(|| {
-        let mut lab = cross_pool()?;
-        let probe = stage::probe(&lab)?;
-        let leader = lab.wait_for_leader(PATIENCE)?;
-        let before = Before::look(&lab)?;
-        assert_eq!(before.fences.len(), 4, "a leader has claimed every host: {:?}", before.fences);
-        let killed = probe.mark();
-        lab.controller_mut(leader)?.kill()?;
-        lab.asterctl_ok(&["pool", "add", "spare", "--wait", "committed"])?;
-        lab.wait_for_new_epoch(&before.fences, PATIENCE)?;
-        probe.wait_until_calm(killed, CALM, PATIENCE, |_| true)?;
-        before.assert_undisturbed(&lab, &probe, killed)
-    });
-}
-
-#[test]
 fn exclusive_a_restart_of_all_controllers_loses_no_packet_and_writes_no_row() {
     end_to_end!(|| {
-        let mut lab = cross_pool()?;
+        let mut lab = stage::replicated_cluster(2, 2)?;
+        stage::create_with_vms(&mut lab, NETWORK)?;
         let probe = stage::probe(&lab)?;
         let revision = lab.wait_for_all_replicas(PATIENCE)?;
         let before = Before::look(&lab)?;
@@ -100,11 +84,4 @@ fn a_controller_without_its_files_is_named_before_it_leads_and_does_not_stay_lea
         lab.wait_for_all_replicas(PATIENCE)?;
         wait_for_output(&lab, "check hosts pools", 0, "").map(drop)
     });
-}
-
-/// Two pools of two hosts, three controllers, a cross-pool network, a VM on each host.
-fn cross_pool() -> Result<Lab> {
-    let mut lab = stage::replicated_cluster(2, 2)?;
-    stage::create_with_vms(&mut lab, NETWORK)?;
-    Ok(lab)
 }

@@ -1,8 +1,16 @@
 //! Traffic follows the elected stars: in new networks, and after a failure has healed.
 
-use asterism_lab::{HostName, Lab, Result, Tool, probe::ProbePlan, wait};
+use asterism_lab::{
+    HostName, Lab, Result, Tool,
+    probe::ProbePlan,
+    scenario::{Broadcasters, LOOP_COPIES},
+    wait,
+};
 
-use super::stage::{self, CALM, PATIENCE, end_to_end, wait_for_output};
+use super::{
+    mesh::count_broadcasts,
+    stage::{self, CALM, PATIENCE, end_to_end, wait_for_output},
+};
 
 const FALLBACK: &str = "other_config:lacp-fallback-ab=true";
 
@@ -31,6 +39,7 @@ fn detours_are_named_and_end_without_an_outage_while_a_guest_speaks_lacp() {
         let probe = stage::probe(&lab)?;
         lab.pin_neighbours("blue")?;
         speak_lacp(&lab, "blue-p2h1")?;
+        let broadcasters = Broadcasters::start(lab.vms())?;
 
         // One at a time, since a center that loses two tunnels is replaced.
         for (host, first) in [(leaf, center), (standby, center), (center, root)] {
@@ -47,6 +56,8 @@ fn detours_are_named_and_end_without_an_outage_while_a_guest_speaks_lacp() {
             probe.wait_until_calm(probe.mark(), CALM / 2, PATIENCE, |_| true)?;
             stage::assert_no_outage(&probe, mark, |_| true)?;
         }
+        let received = count_broadcasts(&broadcasters)?;
+        assert!(received.most < LOOP_COPIES, "{received:?}");
         wait_for_output(&lab, "verify", 0, "all is well: ").map(drop)
     });
 }

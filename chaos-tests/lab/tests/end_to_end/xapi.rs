@@ -101,7 +101,7 @@ fn not_of(host: HostName) -> impl Fn(&Flow) -> bool {
 }
 
 #[test]
-fn exclusive_a_leader_failure_loses_no_packet_and_changes_no_xapi_object() {
+fn exclusive_a_leader_failure_loses_no_packet_and_changes_no_row_and_no_xapi_object() {
     end_to_end!(|| {
         let mut lab = cluster(3)?;
         for pool in [1, 2] {
@@ -111,12 +111,14 @@ fn exclusive_a_leader_failure_loses_no_packet_and_changes_no_xapi_object() {
 
         // A new leader finds nothing to change.
         let before = Before::look(&lab)?;
+        assert_eq!(before.fences.len(), 6, "a leader has claimed every host: {:?}", before.fences);
         let calm = probe.mark();
         for pool in [1, 2] {
             lab.xapi(pool)?.simulator().clear_calls();
         }
         let leader = lab.wait_for_leader(PATIENCE)?;
         lab.controller_mut(leader)?.kill()?;
+        lab.asterctl_ok(&["pool", "add", "spare", "--wait", "committed"])?;
         lab.wait_for_new_epoch(&before.fences, PATIENCE)?;
         probe.wait_until_calm(calm, CALM, PATIENCE, |_| true)?;
         before.assert_undisturbed(&lab, &probe, calm)?;

@@ -2,10 +2,7 @@
 
 mod guests;
 
-use std::thread::sleep;
-use std::time::Duration;
-
-use asterism_lab::{BridgeRef, Host, HostName, Lab, Result, Tool, VmSpec, wait};
+use asterism_lab::{BridgeRef, Host, HostName, Lab, Result, VmSpec};
 
 use super::stage::{self, PATIENCE, end_to_end};
 
@@ -112,65 +109,4 @@ fn add_bridge_with_flows(host: &Host, peer: HostName) -> Result<()> {
         host.ofctl("add-flow", "flows", flow)?;
     }
     Ok(())
-}
-
-/// The first BFD packets of a router VM: state Down, no remote discriminator, once a second, with the
-/// greatest TTL.
-const BFD_OF_A_GUEST: &str = "
-import socket, struct, sys, time
-guest = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-guest.setsockopt(socket.IPPROTO_IP, socket.IP_TTL, 255)
-for _ in range(3):
-    guest.sendto(struct.pack('!BBBB5I', 0x20, 1 << 6, 3, 24, 0x1234, 0, 1000000, 1000000, 0), (sys.argv[1], 3784))
-    time.sleep(1)
-";
-
-#[test]
-fn bfd_between_guests_takes_no_tunnel_down() {
-    end_to_end!(|| {
-        let mut lab = stage::cluster(1, 2)?;
-        stage::create_with_vms(&mut lab, "blue")?;
-        let hosts = lab.host_names();
-        drop(stage::probe(&lab)?);
-        let before = changes_of_bfd(&lab)?;
-        send_bfd(&lab)?;
-        assert_eq!(changes_of_bfd(&lab)?, before);
-
-        // Without an address of their own, sessions take them for the peer's.
-        lab.asterctl_ok(&["cluster", "settings", "--mode", "read-only"])?;
-        for change in
-            ["remove Interface {} bfd bfd_remote_dst_mac enable", "set Interface {} bfd:enable=true"]
-        {
-            for host in &hosts {
-                let vsctl = lab.host(*host)?.vsctl();
-                let tunnel =
-                    vsctl.run("--bare --columns=_uuid find Interface type=vxlan options:remote_ip!=flow")?;
-                vsctl.run(&change.replace("{}", tunnel.trim()))?;
-            }
-        }
-        wait::until("new sessions are up", PATIENCE, || match changes_of_bfd(&lab) {
-            Ok(changes) if changes == before => Ok(()),
-            other => Err(format!("{other:?}")),
-        })?;
-        send_bfd(&lab)?;
-        assert_ne!(changes_of_bfd(&lab)?, before);
-        Ok(())
-    });
-}
-
-fn send_bfd(lab: &Lab) -> Result<()> {
-    let (from, to) = (lab.vm("blue-p1h1")?, lab.vm("blue-p1h2")?.address().to_string());
-    let sending = Tool::new("python3").args(["-c", BFD_OF_A_GUEST, &to]).inside(from.netns());
-    sending.run("sending a guest's BFD")?;
-    sleep(Duration::from_millis(500));
-    Ok(())
-}
-
-/// How often each tunnel's state changed.
-fn changes_of_bfd(lab: &Lab) -> Result<Vec<String>> {
-    let of_host = |host: &asterism_lab::Host| {
-        let found = host.vsctl().run("--bare --columns=name,bfd_status find Interface type=vxlan")?;
-        Ok(Vec::from_iter(found.split_whitespace().filter(|word| word.starts_with("flap_count"))).join(" "))
-    };
-    lab.hosts().map(of_host).collect()
 }

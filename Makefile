@@ -85,7 +85,8 @@ soak: build ## search for new faults with fresh seeds and long chaos: an hour; S
 	seed=$$(date +%s) && cargo run --release --bin asterism-chaos -- protocol --seeds $$seed..$$((seed + 200))
 	cargo run --release --bin asterism-chaos -- run --for $(or $(SECONDS),1200)
 
-upgrade-test: setup ## test a rolling upgrade and rollback while VMs send traffic: make upgrade-test FROM=COMMIT
+upgrade-test: ## test a rolling upgrade from the last release, or FROM=COMMIT, and a rollback, while VMs send traffic
+	@.ci/setup.sh dpkg-dev
 	chaos-tests/releases/upgrade-test.sh $(FROM)
 
 install-test: deb ## as root: install, upgrade and purge the packages on new Debian 12 and 13 systems; BUILD=1 builds them there, README=1 runs demo and test there

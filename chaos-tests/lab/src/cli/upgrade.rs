@@ -8,7 +8,8 @@ use clap::Args;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
-  make upgrade-test FROM=v0.1.0                       build that version once and run this test
+  make upgrade-test                                   build the last release once and run this test
+  make upgrade-test FROM=v0.1.0                       the same with that version
   asterism-lab upgrade --from /usr/bin/asterismd")]
 pub(crate) struct Upgrade {
     /// Path of the older asterismd

@@ -13,7 +13,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use asterism_lab::{
     Cidr, ControllerState, HostName, Lab, find_program,
-    probe::{LeakProbe, ProbePlan},
+    probe::{LeakProbe, OUTAGE, ProbePlan},
     wait,
 };
 use asterism_model::FeatureLevel;
@@ -163,7 +163,7 @@ fn roll(testbed: &mut Testbed, program: &Path, is_finalizing_refused: bool) -> R
         ["forward-bpdu", ": Controller ", ": controller "].iter().any(|it| change.contains(it))
     };
     written.retain(|change| !is_expected(change));
-    let step = StepResult::new(&testbed.probes_since(&before)).no_gap_above(asterism_lab::probe::OUTAGE);
+    let step = StepResult::new(&testbed.probes_since(&before)).no_gap_above(OUTAGE);
     let step = step.no_row_changed(&written).took("all three replaced", took, None);
     Ok(if is_finalizing_refused {
         step.note(format!("`upgrade finalize` was refused {refused} times"))
@@ -177,6 +177,7 @@ fn finalize(testbed: &mut Testbed) -> Result<StepResult> {
     let output = testbed.lab.asterctl_ok(&["upgrade", "finalize"])?;
     testbed.lab.asterctl_ok(&["secrets", "rotate"])?;
     testbed.lab.wait_for_all_replicas(TIMEOUT)?;
+    testbed.lab.wait_until_unwritten(TIMEOUT)?;
     testbed.wait_until_calm(&before)?;
     // After finalization, the tunnels' own BFD is distinguished from that of guests, and hosts get the
     // bridge for test packets.
@@ -184,7 +185,9 @@ fn finalize(testbed: &mut Testbed) -> Result<StepResult> {
     let written = testbed.rows_since(&before, |_| false)?.1.into_iter();
     let (needed, others): (Vec<String>, Vec<String>) =
         written.partition(|change| expected.iter().any(|text| change.contains(text)));
-    let step = StepResult::new(&testbed.probes_since(&before)).nothing_lost().no_row_changed(&others);
+    // A new bridge costs a userspace switch a few packets (`DEVICE_CHANGE_GAP`). A tunnel whose BFD fails
+    // costs more than this limit.
+    let step = StepResult::new(&testbed.probes_since(&before)).no_gap_above(OUTAGE).no_row_changed(&others);
     Ok(step.rows_needed(needed.len()).note(output.trim_end()))
 }
 

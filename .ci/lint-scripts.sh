@@ -8,7 +8,7 @@ older=(
     .ci/{run,dependencies.py,{audit,bench,lint,rocksdb,setup,test}.sh}
     chaos-tests/fuzz/fuzz.sh
     chaos-tests/kernel/{machine,run}.sh
-    chaos-tests/kernel/inside/{systemctl,{capture,encrypted,hosts,ipv6,mesh,networks,plain,setting,shapes,short}.sh}
+    chaos-tests/kernel/inside/{systemctl,{capture,encrypted,hosts,ipv6,mesh,networks,plain,setting,shapes}.sh}
     chaos-tests/lab/{http-clients.sh,open-vswitch.sh,tests/end_to_end/{libvirtd.sh,web/draw.js}}
     chaos-tests/lab/tests/http_clients/{examples,failures,generated,protocol,support}.py
     chaos-tests/releases/{install-test{,-guest,-source},older,upgrade-test}.sh

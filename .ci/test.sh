@@ -5,7 +5,7 @@
 #   test.sh --quick     the same without real switches
 #   test.sh --lab       the other tests of the laboratory, which judge times and duplicates
 #   test.sh --external  the tests that need other software, and a short run of the benchmarks
-#   test.sh --rest      all that the first form leaves out: those two, the slow tests, and lint
+#   test.sh --rest      all that the first form leaves out: those two, the slow tests, the upgrade, and lint
 #
 # This script selects the tests. .config/nextest.toml says how many of them run at once.
 set -euo pipefail
@@ -36,7 +36,7 @@ main() {
         "") build; tests "pure tests, components and features" "($basic | not $laboratory) - $slow - $external" ;;
         --quick) build; tests "pure tests and components" "not ($laboratory | $slow | $external)" ;;
         --lab) build; timed "$laboratory - $basic - $external" ;;
-        --external) build; build_benchmarks; timed "$external"; scripts; benchmarks; kernel_with_own_clock; kernel short ;;
+        --external) build; build_benchmarks; timed "$external"; scripts; kernel ;;
         --rest) rest ;;
         *) echo "test.sh: unknown argument \`$*\`; expected --quick, --lab, --external, --rest or none" >&2; exit 2 ;;
     esac
@@ -48,20 +48,20 @@ main() {
     [ ! -s "$logs/failed" ]
 }
 
-# Tests with real timers leave much of the processors idle. Work without timers gets only that part.
+# Tests with real timers leave half of the processors idle. Work without timers gets only that part.
 rest() {
+    local compiling
     build
-    # Later, cargo would wait for lint.
-    build_benchmarks
-    when_idle check .ci/lint.sh &
-    when_idle tests "long simulations" "$slow & $computing" &
+    when_idle compile &
+    compiling=$!
+    when_idle kernel &
+    # The emulator has one thread. With a smaller share of the idle time, it would end last, and alone.
+    when_idle after $compiling tests "long simulations" "$slow & $computing" &
     timed "($laboratory | $external | $slow) - $basic - $computing"
-    when_idle kernel_with_own_clock &
-    benchmarks &
+    wait $compiling
     scripts
-    # Beside any other work, even idle work, this test takes three times as long.
-    wait
-    kernel short
+    # It allows no loss, so no other laboratory runs beside it.
+    ASTERISM_BIN_DIR=$programs check chaos-tests/releases/upgrade-test.sh
 }
 
 when_idle() {
@@ -69,18 +69,27 @@ when_idle() {
     "$@"
 }
 
-# The kernel datapath with real IPsec, in an emulated machine.
-kernel() {
-    ASTERISM_BIN_DIR=$programs check chaos-tests/kernel/run.sh "$@"
+# after PID COMMAND...
+after() {
+    tail --pid "$1" --follow /dev/null
+    "${@:2}"
 }
 
-# The clock of these machines counts instructions, so they can run beside other work.
-kernel_with_own_clock() {
-    kernel features
-    kernel failover strongswan 4
+compile() {
+    build_benchmarks
+    check chaos-tests/releases/older.sh
+    check .ci/lint.sh
+}
+
+# The kernel datapath with real IPsec, in an emulated machine. Its clock counts instructions, so it can run beside other
+# work.
+kernel() {
+    ASTERISM_BIN_DIR=$programs check chaos-tests/kernel/run.sh features
+    ASTERISM_BIN_DIR=$programs check chaos-tests/kernel/run.sh failover strongswan 4
 }
 
 timed() {
+    local slots_per_core=4
     tests "tests that allow no loss" "($1) & $exclusive" --no-tests pass
     # A switch that a packet wakes then lets the sender finish, and forwards several packets at once.
     chrt --batch --pid 0 $$
@@ -88,27 +97,38 @@ timed() {
     chrt --other --pid 0 $$
 }
 
+# The scripts and benchmarks mostly wait, so four of them run at once, as laboratories do.
 scripts() {
-    local release
+    local running=()
+    check chaos-tests/xen-orchestra/run.sh &
+    running+=($!)
+    benchmarks_of_crates &
+    running+=($!)
+    benchmarks_of_laboratory &
+    running+=($!)
     check chaos-tests/releases/system-files.sh
-    check chaos-tests/xen-orchestra/run.sh
     # An older and a newer Open vSwitch than that of Debian 12.
-    for release in bullseye trixie; do
-        check chaos-tests/lab/open-vswitch.sh $release centers::
-    done
+    check chaos-tests/lab/open-vswitch.sh bullseye centers::
+    check chaos-tests/lab/open-vswitch.sh trixie centers::
+    wait "${running[@]}"
 }
 
 build_benchmarks() {
-    cargo build --workspace --bins --bench={cost,scale,waits,web} --locked --message-format json-render-diagnostics >"$logs/benches"
+    # shellcheck disable=SC2016
+    title="building the benchmarks" check sh -c '"$@" >"$0"' "$logs/benches" \
+        cargo build --workspace --bins --bench={cost,scale,waits,web} --locked --message-format json-render-diagnostics
 }
 
-# Runs the affordable benchmarks for a moment. Their figures are not judged.
-benchmarks() {
-    local lab=$programs/asterism-lab name
+# The affordable benchmarks run for a moment. Their figures are not judged.
+benchmarks_of_crates() {
     benchmark cost --seconds 1 --clients 1 --kills 1 --out "$logs/cost"
-    for name in scale waits web; do
-        benchmark $name
-    done
+    benchmark scale
+    benchmark waits
+    benchmark web
+}
+
+benchmarks_of_laboratory() {
+    local lab=$programs/asterism-lab
     check "$lab" scale --pools 2 --hosts 2 --steady 5
     check "$lab" shapes idle --hosts 6 --rounds 1
     check "$lab" shapes traffic --rounds 1
@@ -136,7 +156,7 @@ build() {
 # tests TITLE FILTER [OPTION...]
 tests() {
     local title=$1
-    check "$nextest" nextest run --binaries-metadata "$logs/built" --test-threads $((3 * $(nproc))) --filterset "${@:2}"
+    check "$nextest" nextest run --binaries-metadata "$logs/built" --test-threads $((${slots_per_core:-3} * $(nproc))) --filterset "${@:2}"
 }
 
 # Runs a command whose failure is reported at the end. Commands in the background print when they have ended.
@@ -153,7 +173,7 @@ check() {
     grep -oE '[0-9]+ tests? run: [0-9]+ passed' "$log" >>"$logs/results" || true
     if [ $status -ne 0 ]; then
         echo "== FAILED: $title"
-        grep -A 6 --no-group-separator -e ' panicked at ' -e '^✖ ' "$log" | cut -c -300 || true
+        grep -A 6 --no-group-separator -e ' panicked at ' -e '^✖ ' -e '^older.sh: ' "$log" | cut -c -300 || true
     fi >>"$logs/failed"
 }
 

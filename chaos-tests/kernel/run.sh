@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
 # Runs a test in the emulated machine, with the programs in $ASTERISM_BIN_DIR or else a release build.
 #
-#   run.sh short                                        in CI: encrypted and plain networks, new keys, a lost root
-#   run.sh features                                     in CI: firewalls, shared tunnels and a gateway, plain and encrypted
+#   run.sh features                                     in CI: firewalls, shared tunnels and a gateway, plain and encrypted; new keys, a lost root
 #   run.sh failover [strongswan] [TIMES]                in CI: the gap of a server that only answers when a center dies, without a controller
 #   run.sh plain                                        plain networks: failures, planned moves and IPv6
 #   run.sh gateway                                      a gateway to a VLAN: its failures, with and without a controller
@@ -17,11 +16,12 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 test=${1:-} ike=${2:-strongswan} times=${3:-1}
+limit_s=$((1800 + times * 300))
 case $test in
-    # CI runs them beside other work, which must not change their times.
-    features | failover) export ASTERISM_MACHINE_CLOCK=instructions ;;
-    short | plain | gateway | firewall | encrypted | mesh | shared | options | shapes | sick | many) ;;
-    *) echo "run.sh: \`$test\` is not a test; expected short, features, failover, plain, gateway, firewall, encrypted, mesh, shared, options, shapes, sick or many" >&2; exit 2 ;;
+    # CI runs them in the time that other work leaves. That must not change their own times, and can take an hour.
+    features | failover) export ASTERISM_MACHINE_CLOCK=instructions; limit_s=$((limit_s + 3600)) ;;
+    plain | gateway | firewall | encrypted | mesh | shared | options | shapes | sick | many) ;;
+    *) echo "run.sh: \`$test\` is not a test; expected features, failover, plain, gateway, firewall, encrypted, mesh, shared, options, shapes, sick or many" >&2; exit 2 ;;
 esac
 case $ike in
     strongswan) suite=bookworm packages=(strongswan strongswan-swanctl libcharon-extra-plugins libstrongswan-standard-plugins) ;;
@@ -61,4 +61,4 @@ echo "${4:-}" >"$work/share/kind"
 "$binaries/asterctl" pki init --dir "$work/share/certificates" --node 1=10.0.0.100 --node 2=10.0.0.100 --node 3=10.0.0.100 >/dev/null
 for host in a b c d; do "$binaries/asterctl" pki issue --host $host --dir "$work/share/certificates" >/dev/null; done
 
-chaos-tests/kernel/machine.sh "$work/setting" "$work/share" $((1800 + times * 300))
+chaos-tests/kernel/machine.sh "$work/setting" "$work/share" $limit_s

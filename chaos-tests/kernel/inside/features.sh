@@ -1,6 +1,7 @@
 #!/bin/bash
 # Sends packets through shared tunnels, a gateway and firewalls on the kernel datapath, plain and encrypted, before and
-# after the root is cut off. A capture of the underlay checks that encrypted networks send nothing in clear text.
+# after the root is cut off. A capture of the underlay checks that encrypted networks send nothing in clear text, from
+# their creation through new keys to their deletion.
 # The sourced files define `hosts` and read `networks`.
 # shellcheck source=/dev/null disable=SC2034,SC2154
 set -euo pipefail
@@ -11,7 +12,7 @@ trap '[ $? = 0 ] || print_diagnostics' EXIT
 
 networks=(
     "red 101 --encrypted --tunnels shared --gateway p1:br1,vlan=120,allow-unencrypted --yes"
-    "green 102 --encrypted"
+    "green 102 --encrypted --encapsulation gre"
     "plain 103 --encapsulation geneve --tunnels shared"
 )
 # The client is on host c. Its packets to the other pool pass the root, a or b.
@@ -32,6 +33,10 @@ main() {
     within 300 all_paths_are_measured
     report "test packets pass each path"
 
+    asterctl network rotate-keys --wait verified --wait-timeout 10m >/dev/null 2>&1
+    wait_for_all_pairs
+    report "keys rotated, and all pairs are connected"
+
     enforce_firewalls
     check_firewalls a
     check_firewalls b
@@ -43,7 +48,18 @@ main() {
     ip link set "to-$root" down
     ip link set "site-$root" down
     check_firewalls "$other"
-    report "the same after the root was cut off"
+    within 120 is_root "$other"
+    report "the same after the root was cut off, and the standby is elected"
+
+    ip link set "to-$root" up
+    ip link set "site-$root" up
+    check_firewalls "$root"
+    report "the same after the old root is back"
+
+    asterctl network delete red --yes --wait committed >/dev/null
+    asterctl network delete green --yes --wait committed >/dev/null
+    within 120 no_secret_is_left
+    report "the encrypted networks are deleted, and their secrets with them"
 
     [ "$(seen esp)" -gt 0 ]
     [ "$(seen 'udp port 6081')" -gt 0 ]
@@ -78,15 +94,16 @@ check_firewalls() {
     assert_refused office_reaches "$number"
 }
 
-# Each pair of hosts has one path for VXLAN, and one for Geneve.
+# Each pair of hosts has one path for each of VXLAN, GRE and Geneve.
 all_paths_are_measured() {
-    [[ $(asterctl verify 2>&1) = *" 6 paths measured"* ]]
+    [[ $(asterctl verify 2>&1) = *" 9 paths measured"* ]]
 }
 
 assert_refused() {
     ! "$@" || { echo "a forbidden ping was answered: $*"; exit 1; }
 }
 
+is_root() { [ "$(root_of red)" = "$1" ]; }
 firewall() { asterctl firewall "$@" --yes --wait committed >/dev/null; }
 mac_of() { ip -n "$1" -brief link show "vm$2" | awk '{ print $3 }'; }
 reaches() { ip netns exec "$1" ping -c 1 -W 1 "$2" >/dev/null; }

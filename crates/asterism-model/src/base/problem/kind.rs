@@ -109,7 +109,7 @@ kinds! {
     Flapping: Hosts, "check the cable, the switch port and the CPU load of {host}, or move its VMs away";
     /// The host's paths lose test packets, or all large ones, while those of its peers do not.
     SickHost: Hosts;
-    /// The same for one path or for a whole pool, if no host is to blame.
+    /// One path, or all paths of a pool, lose test packets or all large ones, and no host is to blame.
     SickPath: Hosts;
     /// The host loses test packets, or tunnels for moments, while its transport is near its limit.
     Saturated: Hosts, "move busy VMs onto one host, give {host} a faster link, or use a mesh; \

@@ -53,7 +53,7 @@ pub struct ConfirmedVlan {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub uuid: Option<XapiUuid>,
-    /// Its label at that time.
+    /// The label of the XCP-ng network when the VLAN was confirmed.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub label: String,
 }

@@ -76,10 +76,10 @@ choice! {
 choice! {
     /// What a restarted switch does until a leader has given it the rules again.
     FailMode, "FirewallFailMode", "open or closed",
-    /// It forwards without rules.
+    /// The switch forwards without rules.
     #[default]
     Open,
-    /// Its VMs are cut off.
+    /// The switch cuts its VMs off.
     Closed,
 }
 

@@ -114,7 +114,9 @@ impl<'a> Change<'a> {
 fn stops_traffic(problem: &Problem) -> bool {
     matches!(problem.harm, Harm::Pending | Harm::Loss)
         || problem.severity == Severity::Broken
-        || problem.severity == Severity::Degraded && problem.kind.is_measured()
+        || problem.severity == Severity::Degraded
+            && problem.kind.is_measured()
+            && problem.kind != Kind::DuplicatePackets
 }
 
 /// The planner's problems that are against a change of these networks and hosts.

@@ -6,9 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_api::v1;
+use asterism_model::problem::Harm;
 use asterism_model::{NetworkId, NetworkState, firewall::Limits};
 use asterism_planner::{
-    verify::{Kind, Place, Problem, Severity},
+    verify::{Kind, Place, Problem},
     vms::{VmPort, running_ports},
 };
 
@@ -56,7 +57,7 @@ pub fn add(
         if only.is_none_or(|only| only == id) {
             let text = format!("network {name}: {port} floods it with {} frames a second", frames.sent);
             let remedy = "look for a bridge or a scan in that VM; FIREWALL: Loops and floods".into();
-            let note = Place::network(id).at(vm.host).problem(Severity::Note, Kind::FramesLost, text, remedy);
+            let note = Place::network(id).at(vm.host).problem(Harm::None, Kind::FramesLost, text, remedy);
             problems.push(Problem { ports: vec![vm.port.into()], is_local: true, ..note });
         }
     }

@@ -2,7 +2,7 @@
 
 use asterism_model::{Gateway, PoolId, PrivateNetwork};
 
-use super::{Inspector, Kind, Place, Severity};
+use super::{Harm, Inspector, Kind, Place};
 use crate::evidence::gateway::{Obstacle, locate, wanted};
 
 impl Inspector<'_> {
@@ -30,7 +30,7 @@ impl Inspector<'_> {
             let text =
                 format!("network {name}: guests reach {} through the gateway: {why}", self.label(host));
             let remedy = "remove that interface's address and take it down, or remove the gateway";
-            self.report_with(Severity::Degraded, Kind::Gateway, place.at(host), text, remedy.into());
+            self.report_with(Harm::Risk, Kind::Gateway, place.at(host), text, remedy.into());
         }
         let Some(change) = state.change_of(gateway).or(on_host.filter(|_| !has_vlan)) else { return false };
         let text = format!("network {name}: the gateway to {gateway} is down: {change}");
@@ -40,7 +40,7 @@ impl Inspector<'_> {
              `--no-gateway` removes the gateway",
             gateway.pool
         );
-        self.report_with(Severity::Broken, Kind::Gateway, place, text, remedy);
+        self.report_with(Harm::Loss, Kind::Gateway, place, text, remedy);
         true
     }
 }

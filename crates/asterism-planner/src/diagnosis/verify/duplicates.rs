@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{Listing, PoolLink};
 
-use super::{Inspector, Kind, Place, Problem, Severity};
+use super::{Harm, Inspector, Kind, Place, Problem};
 use crate::evidence::paths::{End, MeasuredPath, Pair};
 
 impl Inspector<'_> {
@@ -37,7 +37,7 @@ impl Inspector<'_> {
                 "check that the bond of {} matches its switch ports, and look for a loop or a mirror there",
                 end.address
             );
-            self.report_with(Severity::Degraded, Kind::DuplicatePackets, Place::host(end.host), text, remedy);
+            self.report_with(Harm::Risk, Kind::DuplicatePackets, Place::host(end.host), text, remedy);
         }
         for link in links {
             let text = format!(
@@ -45,7 +45,7 @@ impl Inspector<'_> {
                 state.pool_link_label(link)
             );
             let remedy = "look for a loop, a mirror or a redundant route between them".into();
-            let problem = Place::default().problem(Severity::Degraded, Kind::DuplicatePackets, text, remedy);
+            let problem = Place::default().problem(Harm::Risk, Kind::DuplicatePackets, text, remedy);
             self.verification.problems.push(Problem { pools: link.pools().into(), ..problem });
         }
     }

@@ -5,9 +5,9 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use asterism_model::{Detection, Host, HostId, NetworkId, problem::Harm};
+use asterism_model::{Detection, Host, HostId, NetworkId};
 
-use super::{Inspector, Kind, Place, Severity};
+use super::{Harm, Inspector, Kind, Place};
 use crate::{
     base::timing,
     layout::{budget::wanted_ms, links::Fabric},
@@ -84,6 +84,6 @@ impl Inspector<'_> {
             }
             None => (Place { peer: Some(peers[0]), ..place.at(host) }, Kind::Flapping, text),
         };
-        self.report_harmful(Harm::Loss, place.problem(Severity::Degraded, kind, text, String::new()));
+        self.report(Harm::Loss, kind, place, text);
     }
 }

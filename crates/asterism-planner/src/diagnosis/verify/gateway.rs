@@ -2,7 +2,7 @@
 
 use asterism_model::{Gateway, PoolId, PrivateNetwork, Resilience};
 
-use super::{Inspector, Kind, Place, Severity};
+use super::{Harm, Inspector, Kind, Place};
 use crate::{
     choices::finding::{Finding, Wait},
     evidence::gateway::{End, ends, mtu_mismatch},
@@ -15,8 +15,7 @@ impl Inspector<'_> {
         for network in state.members_of(fabric.network().id).filter(|network| scope.contains(network.id)) {
             let known = self.verification.problems.len();
             self.inspect_gateway(fabric, network);
-            if self.verification.problems[known..].iter().all(|problem| problem.severity != Severity::Broken)
-            {
+            if self.verification.problems[known..].iter().all(|problem| problem.harm != Harm::Loss) {
                 self.inspect_announcement(network);
             }
         }
@@ -37,7 +36,7 @@ impl Inspector<'_> {
         self.inspect_proof(network, gateway, &ends);
         let mut vlans = ends.iter().filter_map(|end| end.vlan.as_ref()?.as_ref().ok());
         if let Some([text, remedy]) = vlans.find_map(|vlan| mtu_mismatch(network, vlan)) {
-            self.report_with(Severity::Note, Kind::Gateway, Place::network(network.id), text, remedy);
+            self.report_with(Harm::None, Kind::Gateway, Place::network(network.id), text, remedy);
         }
     }
 
@@ -54,13 +53,13 @@ impl Inspector<'_> {
             return;
         }
         let is_recent = *since + self.view.timeouts.come_up > self.view.now;
-        let severity = if is_recent { Severity::ComingUp } else { Severity::Note };
+        let harm = if is_recent { Harm::Pending } else { Harm::None };
         let text = format!(
             "network {}: the gateway to {gateway} is announcing its VMs; the VLAN may not reach idle ones yet",
             network.name
         );
         let remedy = "check again in a moment".into();
-        self.report_with(severity, Kind::Gateway, Place::network(network.id), text, remedy);
+        self.report_with(harm, Kind::Gateway, Place::network(network.id), text, remedy);
     }
 
     /// Reports that no host is the gateway: the tunnels have no directed keys yet, or the root is in another
@@ -71,15 +70,15 @@ impl Inspector<'_> {
             found.network() == self.state.owner_id(network.id)
                 && matches!(found, Finding::Waiting { wait: Wait::Answer { .. }, .. })
         };
-        let (severity, what) = if let Some(found) = self.view.findings.iter().find(is_stuck) {
-            (Severity::Broken, format!("is down: {}", found.describe(self.state)))
+        let (harm, what) = if let Some(found) = self.view.findings.iter().find(is_stuck) {
+            (Harm::Loss, format!("is down: {}", found.describe(self.state)))
         } else if hosts.iter().any(|host| host.is_eligible() && self.verdicts.of(host.id).is_able()) {
-            (Severity::ComingUp, "waits for its pool to become the pool-center".into())
+            (Harm::Pending, "waits for its pool to become the pool-center".into())
         } else {
-            (Severity::Broken, "is down: the pool has no available host".into())
+            (Harm::Loss, "is down: the pool has no available host".into())
         };
         let text = format!("network {name}: the gateway to {gateway} {what}");
-        self.report(severity, Kind::Gateway, Place::network(network.id), text);
+        self.report(harm, Kind::Gateway, Place::network(network.id), text);
     }
 
     /// Checks the patch to the VLAN on the root or on its standby.
@@ -93,30 +92,25 @@ impl Inspector<'_> {
         let (name, label, place) =
             (&network.name, self.label(end.host), Place::network(network.id).at(end.host));
         let is_used = is_root || end.is_active;
-        let (severity, effect) = match is_used {
-            true => (Severity::Broken, "is down"),
-            false => (Severity::Degraded, "has no standby"),
+        let (harm, effect) = match is_used {
+            true => (Harm::Loss, "is down"),
+            false => (Harm::Risk, "has no standby"),
         };
-        let (severity, what) = match &end.vlan {
+        let (harm, what) = match &end.vlan {
             // This is reported for the host.
             None => return,
             _ if !is_used && network.resilience == Resilience::Single => return,
-            Some(Err(obstacle)) => (severity, format!("{effect}: {label}: {obstacle}")),
+            Some(Err(obstacle)) => (harm, format!("{effect}: {label}: {obstacle}")),
             Some(Ok(_)) if end.is_ready => return self.inspect_vlan_detour(network, end, is_root),
             Some(Ok(_))
                 if self.is_worked_on(end.host)
                     || self.lane(end.host).is_some_and(|it| it.lags_since.is_some()) =>
             {
-                (Severity::ComingUp, format!("is coming up on {label}"))
+                (Harm::Pending, format!("is coming up on {label}"))
             }
-            Some(Ok(_)) => (severity, format!("{effect}: {label} has no patch to it")),
+            Some(Ok(_)) => (harm, format!("{effect}: {label} has no patch to it")),
         };
-        self.report(
-            severity,
-            Kind::Gateway,
-            place,
-            format!("network {name}: the gateway to {gateway} {what}"),
-        );
+        self.report(harm, Kind::Gateway, place, format!("network {name}: the gateway to {gateway} {what}"));
     }
 
     /// Reports a standby that sends through the VLAN instead of its tunnel to the root.

@@ -2,7 +2,7 @@
 
 use asterism_model::{ObservedHost, firewall::FirewallMode, observed::JoinedInterface};
 
-use super::{Inspector, Kind, Place, Severity};
+use super::{Harm, Inspector, Kind, Place};
 
 impl Inspector<'_> {
     pub(super) fn inspect_joined(&mut self, label: &str, picture: &ObservedHost, place: Place) {
@@ -27,7 +27,7 @@ impl Inspector<'_> {
                     external_ids:vm-id=host` there"
                 );
             }
-            self.report_with(Severity::Broken, Kind::Exposed, place.in_network(*id), text, remedy);
+            self.report_with(Harm::Loss, Kind::Exposed, place.in_network(*id), text, remedy);
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use asterism_model::{HostId, PrivateNetwork};
 
-use super::{Inspector, Kind, Place, Severity};
+use super::{Harm, Inspector, Kind, Place};
 use crate::{
     base::tick::Tick,
     evidence::{SessionEvidence, View},
@@ -56,7 +56,7 @@ impl Inspector<'_> {
                 self.checked.label(network),
                 all.join(", ")
             );
-            self.report(Severity::Broken, Kind::CutOff, place, text);
+            self.report(Harm::Loss, Kind::CutOff, place, text);
         } else if let Some(bond) = view.and_then(View::stopped_bond) {
             let (name, bond) = (self.checked.label(network), &bond.name);
             let text = format!("network {name}: {label} has no path to the root: its bond uses no tunnel");
@@ -65,21 +65,21 @@ impl Inspector<'_> {
                 "if this lasts, run `ovs-vsctl set Port {bond} bond_downdelay=1000` there; the leader \
                 then resets the bond"
             );
-            self.report_with(Severity::Broken, Kind::CutOff, place, text, remedy);
+            self.report_with(Harm::Loss, Kind::CutOff, place, text, remedy);
         }
         for (uplink, link) in links {
             match link {
                 TunnelState::Up | TunnelState::Unknown => {}
                 TunnelState::ComingUp => self.report_coming_up(network, host, uplink),
                 TunnelState::Down(end, other) => {
-                    let severity = if is_cut_off { Severity::Broken } else { Severity::Degraded };
+                    let harm = if is_cut_off { Harm::Loss } else { Harm::Risk };
                     let (near, far) = (self.label(end), self.label(other));
                     let text = format!(
                         "network {}: BFD from {near} to {far} is not up",
                         self.checked.label(network)
                     );
                     let place = Place { peer: Some(other), ..place.at(end) };
-                    self.report(severity, Kind::LinkDown, place, text);
+                    self.report(harm, Kind::LinkDown, place, text);
                 }
             }
         }
@@ -108,9 +108,9 @@ impl Inspector<'_> {
             TunnelState::ComingUp => self.report_coming_up(network, host, peer),
             TunnelState::Down(..) => {
                 let (name, one, other) = (self.checked.label(network), self.label(host), self.label(peer));
-                let (severity, effect) = match is_in_use {
-                    true => (Severity::Broken, "their VMs can't reach each other"),
-                    false => (Severity::Degraded, "the network can't become a mesh"),
+                let (harm, effect) = match is_in_use {
+                    true => (Harm::Loss, "their VMs can't reach each other"),
+                    false => (Harm::Risk, "the network can't become a mesh"),
                 };
                 let text = format!("network {name}: {one} and {other} have no direct path, so {effect}");
                 let name = self.checked.name(network);
@@ -119,7 +119,7 @@ impl Inspector<'_> {
                     --shape stars`"
                 );
                 let place = Place { peer: Some(peer), ..Place::network(network.id).at(host) };
-                self.report_with(severity, Kind::LinkDown, place, text, remedy);
+                self.report_with(harm, Kind::LinkDown, place, text, remedy);
             }
         }
     }
@@ -128,7 +128,7 @@ impl Inspector<'_> {
         let (name, one, other) = (self.checked.label(network), self.label(host), self.label(peer));
         let text = format!("network {name}: the tunnel between {one} and {other} is coming up");
         let place = Place { peer: Some(peer), ..Place::network(network.id).at(host) };
-        self.report(Severity::ComingUp, Kind::ComingUp, place, text);
+        self.report(Harm::Pending, Kind::ComingUp, place, text);
     }
 
     fn tunnel_state(&self, network: &PrivateNetwork, host: HostId, uplink: HostId) -> TunnelState {

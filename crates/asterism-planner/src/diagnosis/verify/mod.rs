@@ -97,7 +97,7 @@ pub fn verify_within(state: &NetworkState, view: View<'_>, scope: &Scope) -> Ver
     }
     inspector.inspect_guest_tags();
     for [text, remedy] in late_learning_notes(&targets, view.evidence, checked.networks.iter().copied()) {
-        inspector.report_with(Severity::Note, Kind::LateLearning, Place::default(), text, remedy);
+        inspector.report_with(Harm::None, Kind::LateLearning, Place::default(), text, remedy);
     }
     inspector.inspect_openings();
     inspector.inspect_stranded();
@@ -123,23 +123,18 @@ struct Inspector<'a> {
 }
 
 impl Inspector<'_> {
-    fn report(&mut self, severity: Severity, kind: Kind, place: Place, text: String) {
-        self.report_with(severity, kind, place, text, String::new());
+    fn report(&mut self, harm: Harm, kind: Kind, place: Place, text: String) {
+        self.report_with(harm, kind, place, text, String::new());
     }
 
-    fn report_with(&mut self, severity: Severity, kind: Kind, place: Place, text: String, remedy: String) {
-        self.verification.problems.push(place.problem(severity, kind, text, remedy));
-    }
-
-    /// Reports a problem that does more harm than its severity implies.
-    fn report_harmful(&mut self, harm: Harm, problem: Problem) {
-        self.verification.problems.push(Problem { harm, ..problem });
+    fn report_with(&mut self, harm: Harm, kind: Kind, place: Place, text: String, remedy: String) {
+        self.verification.problems.push(place.problem(harm, kind, text, remedy));
     }
 
     /// Reports a host that does not use its first uplink. Without a `remedy`, the leader is steering it back.
     fn report_detour(&mut self, place: Place, text: String, remedy: String) {
         let harm = if remedy.is_empty() { Harm::Pending } else { Harm::None };
-        self.report_harmful(harm, place.problem(Severity::Note, Kind::Detour, text, remedy));
+        self.report_with(harm, Kind::Detour, place, text, remedy);
     }
 
     /// Reports one problem for all of these networks, if there are any.
@@ -169,27 +164,27 @@ impl Inspector<'_> {
         let (id, label) = (host.id, self.label(host.id));
         if self.lane(id).is_none_or(LaneStatus::is_untried) && !self.view.evidence.answers(id) {
             let text = format!("{label}: the leader is still connecting to it");
-            return self.report(Severity::ComingUp, Kind::Unreachable, Place::host(id), text);
+            return self.report(Harm::Pending, Kind::Unreachable, Place::host(id), text);
         }
         if self.awaits_first_contact(id) {
             let text = format!("{label}: its pool is making it listen for the controllers");
-            return self.report(Severity::ComingUp, Kind::Unreachable, Place::host(id), text);
+            return self.report(Harm::Pending, Kind::Unreachable, Place::host(id), text);
         }
         if !self.view.evidence.answers(id) {
             let reached = || self.view.evidence.reached(|peer| self.is_switch_running(peer));
-            let (severity, word) = if self.reached.get_or_init(reached).contains(&id) {
-                (Severity::Degraded, "; its tunnels are up")
+            let (harm, word) = if self.reached.get_or_init(reached).contains(&id) {
+                (Harm::Risk, "; its tunnels are up")
             } else {
-                (Severity::Broken, ", and no tunnel to it is up")
+                (Harm::Loss, ", and no tunnel to it is up")
             };
             let why = self.lane(id).and_then(|lane| lane.last_error.as_ref());
             let why = why.map(|why| format!(" ({why})")).unwrap_or_default();
             let text = format!("{label}: its OVSDB does not answer{word}{why}");
-            return self.report(severity, Kind::Unreachable, Place::host(id), text);
+            return self.report(harm, Kind::Unreachable, Place::host(id), text);
         }
         if let Verdict::Dead(why) = self.verdicts.of(id) {
             let text = format!("{label}: given up: {why}");
-            self.report(Severity::Broken, Kind::Dead, Place::host(id), text);
+            self.report(Harm::Loss, Kind::Dead, Place::host(id), text);
         }
         self.inspect_switch(id, &label);
         self.inspect_version(id, &label);
@@ -207,7 +202,7 @@ impl Inspector<'_> {
         let Some(version) = version else { return };
         if let Some(shortcomings) = version.parse().ok().and_then(OvsVersion::shortcomings) {
             let text = format!("{label}: Open vSwitch {version} is {shortcomings}; upgrade it");
-            self.report(Severity::Note, Kind::OldSwitch, Place::host(id), text);
+            self.report(Harm::None, Kind::OldSwitch, Place::host(id), text);
         }
     }
 
@@ -218,8 +213,7 @@ impl Inspector<'_> {
                 after {:?}",
                 detection_time(host)
             );
-            let problem = Place::host(host.id).problem(Severity::Note, Kind::SlowedBfd, text, String::new());
-            self.report_harmful(Harm::Risk, problem);
+            self.report(Harm::Risk, Kind::SlowedBfd, Place::host(host.id), text);
         }
     }
 
@@ -227,7 +221,7 @@ impl Inspector<'_> {
     fn inspect_obstacles(&mut self, id: HostId, label: &str) {
         let Some(seen) = self.view.evidence.hosts.get(&id).cloned() else { return };
         if let Some(why) = &seen.blocked {
-            self.report(Severity::Degraded, Kind::Blocked, Place::host(id), format!("{label}: {why}"));
+            self.report(Harm::Risk, Kind::Blocked, Place::host(id), format!("{label}: {why}"));
         }
         // A late pool or an old switch blocks many members of a trunk, and is one problem.
         let is_old = self.view.evidence.pictures.get(&id).is_some_and(|it| it.qinq == Qinq::Missing);
@@ -249,10 +243,10 @@ impl Inspector<'_> {
             if networks.len() > 1 {
                 text += &format!("; this affects {}", self.checked.label_of(&networks));
             }
-            let severity = delay.unwrap_or(Severity::Broken);
+            let harm = delay.unwrap_or(Harm::Loss);
             self.report_for(
                 &networks,
-                Place::host(id).problem(severity, Kind::Blocked, text, remedy.unwrap_or_default()),
+                Place::host(id).problem(harm, Kind::Blocked, text, remedy.unwrap_or_default()),
             );
         }
     }
@@ -268,17 +262,17 @@ impl Inspector<'_> {
         self.inspect_conflicts(id, label, &found.conflicts);
         let rows = found.diff.len();
         if rows > 0 {
-            let (severity, kind, [one, several]) = if self.is_worked_on(id) {
-                (Severity::Note, Kind::Changing, ["setting is being changed", "settings are being changed"])
+            let (harm, kind, [one, several]) = if self.is_worked_on(id) {
+                (Harm::None, Kind::Changing, ["setting is being changed", "settings are being changed"])
             } else {
                 (
-                    Severity::Degraded,
+                    Harm::Risk,
                     Kind::Drift,
                     ["setting differs from the target", "settings differ from the target"],
                 )
             };
             let word = if rows == 1 { one } else { several };
-            self.report(severity, kind, Place::host(id), format!("{label}: {rows} {word}"));
+            self.report(harm, kind, Place::host(id), format!("{label}: {rows} {word}"));
         }
     }
 
@@ -293,7 +287,7 @@ impl Inspector<'_> {
             conflicts.retain(|why| *why != explained);
         }
         for why in conflicts {
-            self.report(Severity::Degraded, Kind::Blocked, Place::host(id), format!("{label}: {why}"));
+            self.report(Harm::Risk, Kind::Blocked, Place::host(id), format!("{label}: {why}"));
         }
     }
 
@@ -306,12 +300,12 @@ impl Inspector<'_> {
         !is_left && self.state.settings().mode == Mode::Active
     }
 
-    /// The severity of a missing bridge that the host's pool has to create; `None` if the host waits for no
+    /// The harm of a missing bridge that the host's pool has to create; `None` if the host waits for no
     /// such bridge.
-    fn pool_delay(&self, host: HostId, network: NetworkId) -> Option<Severity> {
+    fn pool_delay(&self, host: HostId, network: NetworkId) -> Option<Harm> {
         let lane = self.lane(host)?;
         let since = lane.pool_service.awaited_since(*lane.awaits_pool.get(&network)?);
-        Some(if since + timing::POOL_WORK > self.view.now { Severity::ComingUp } else { Severity::Broken })
+        Some(if since + timing::POOL_WORK > self.view.now { Harm::Pending } else { Harm::Loss })
     }
 
     /// Checks the tunnels of a trunk, or of a network that has its own.
@@ -322,7 +316,7 @@ impl Inspector<'_> {
             self.inspect_stars(network);
         } else if topology.is_none() {
             let text = format!("network {}: its tunnels are not planned yet", self.checked.label(network));
-            self.report(Severity::ComingUp, Kind::ComingUp, Place::network(network.id), text);
+            self.report(Harm::Pending, Kind::ComingUp, Place::network(network.id), text);
         }
         self.inspect_left_out(network);
         let (name, place) = (self.checked.label(network), Place::network(network.id));
@@ -334,13 +328,13 @@ impl Inspector<'_> {
                 "network {name}: no frame leaves a host, since IPsec does not encrypt GRE over IPv6; move its VMs to \
                 a network with vxlan or geneve"
             );
-            self.report(Severity::Broken, Kind::NotEncrypting, place, text);
+            self.report(Harm::Loss, Kind::NotEncrypting, place, text);
         }
         for host in targets.members().of_network(network) {
             if has_stars && network.resilience == Resilience::Dual && host.uplinks == Uplinks::One {
                 let text =
                     format!("network {name}: {} cannot bond: it has no backup tunnel", self.label(host.id));
-                self.report(Severity::Note, Kind::OneUplink, place.at(host.id), text);
+                self.report(Harm::None, Kind::OneUplink, place.at(host.id), text);
             }
         }
         if let Some(fabric) = Fabric::of(targets.members(), network) {
@@ -358,7 +352,7 @@ impl Inspector<'_> {
             if matches!(finding, Finding::Waiting { .. }) {
                 let text = format!("network {name}: {}", finding.describe(self.state));
                 let harm = if finding.delays_conversion() { Harm::Pending } else { Harm::None };
-                self.report_harmful(harm, place.problem(Severity::Note, Kind::Moving, text, String::new()));
+                self.report(harm, Kind::Moving, place, text);
             }
         }
     }

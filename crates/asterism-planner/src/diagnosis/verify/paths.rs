@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use asterism_model::{HostId, Listing, PoolId, PrivateNetwork, problem::Harm};
+use asterism_model::{HostId, Listing, PoolId, PrivateNetwork};
 
-use super::{Inspector, Kind, Place, Problem, Severity};
+use super::{Harm, Inspector, Kind, Place, Problem};
 use crate::{
     base::{tick::Tick, timing},
     evidence::paths::{Culprit, End, Fault, MeasuredPath, Pair, Readiness, pair_of, tag_size, tunnel_pairs},
@@ -179,7 +179,6 @@ impl Inspector<'_> {
         };
         let text = format!("{name} {what} (measured {} s ago)", self.view.now.since(at).as_secs());
         let of_area = Problem {
-            harm: Harm::Loss,
             // Loss in a pool or on a link harms all its networks, also those whose own paths don't show it
             // yet.
             shared_with: match fault {
@@ -188,7 +187,7 @@ impl Inspector<'_> {
                 }
                 Fault::Loss(_) => [].into(),
             },
-            ..Place::default().problem(Severity::Degraded, Kind::SickPath, text, remedy)
+            ..Place::default().problem(Harm::Loss, Kind::SickPath, text, remedy)
         };
         let at_host = |host| Problem {
             host: Some(host),
@@ -286,7 +285,7 @@ impl Inspector<'_> {
         let hosts = Listing::from_iter(reasons.keys().map(|host| self.label(*host)));
         let text = format!("the paths of {hosts} are not measured; {}: {why}", self.label(*first));
         let remedy = "PATHS: Paths are not measured; or run `asterctl settings --measure-paths off`".into();
-        self.report_with(Severity::Note, Kind::NotMeasured, Place::default(), text, remedy);
+        self.report_with(Harm::None, Kind::NotMeasured, Place::default(), text, remedy);
     }
 }
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use asterism_model::{HostId, PoolId, PoolLink, PrivateNetwork, problem::Harm};
+use asterism_model::{HostId, PoolId, PoolLink, PrivateNetwork};
 
-use super::{Inspector, Kind, Place, Problem, Severity};
+use super::{Harm, Inspector, Kind, Place, Problem};
 
 impl Inspector<'_> {
     /// Reports unreachable pools and failed links between pools. It marks the problems that follow from these
@@ -36,8 +36,7 @@ impl Inspector<'_> {
             let text = format!(
                 "the link between pools {label} loses packets: BFD fails after {multiplier} in a row"
             );
-            let lossy = problem(Severity::Note, Kind::LossyLink, &link.pools(), text);
-            problems.push(Problem { harm: Harm::Risk, ..lossy });
+            problems.push(problem(Harm::Risk, Kind::LossyLink, &link.pools(), text));
         }
         self.verification.problems = problems;
     }
@@ -58,13 +57,13 @@ impl Inspector<'_> {
         };
         let mut silent = lanes.iter().filter(|lane| !lane.evidence.answers());
         text.extend(silent.find_map(|lane| lane.last_error.as_ref()).map(|why| format!(" ({why})")));
-        Some(problem(Severity::Broken, Kind::PoolUnreachable, &[pool], text))
+        Some(problem(Harm::Loss, Kind::PoolUnreachable, &[pool], text))
     }
 
     fn apart(&self, link: PoolLink) -> Problem {
         let label = self.state.pool_link_label(link);
         let text = format!("pools {label} are apart: their hosts work, and no tunnel between them is up");
-        problem(Severity::Broken, Kind::PoolsApart, &link.pools(), text)
+        problem(Harm::Loss, Kind::PoolsApart, &link.pools(), text)
     }
 
     /// The pools and the link whose failure would explain a problem.
@@ -83,6 +82,6 @@ impl Inspector<'_> {
     }
 }
 
-fn problem(severity: Severity, kind: Kind, pools: &[PoolId], text: String) -> Problem {
-    Problem { pools: pools.into(), ..Place::default().problem(severity, kind, text, String::new()) }
+fn problem(harm: Harm, kind: Kind, pools: &[PoolId], text: String) -> Problem {
+    Problem { pools: pools.into(), ..Place::default().problem(harm, kind, text, String::new()) }
 }

@@ -38,6 +38,7 @@ impl Verification {
 /// One thing that is wrong or worth a note. Problems are ordered by their fields, so the worst comes first.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Problem {
+    /// The word that `verify` prints. No check chooses it; it follows from `harm` and `kind`.
     pub severity: Severity,
     /// `None` if the problem concerns the whole host.
     pub network: Option<NetworkId>,
@@ -68,13 +69,19 @@ pub struct Problem {
 }
 
 impl Problem {
+    /// Limits the problem to some VM ports of its host. The network then still works for all others.
+    pub fn limit_to(&mut self, ports: impl IntoIterator<Item = String>) {
+        self.ports.extend(ports);
+        self.severity = self.severity.max(Severity::Degraded);
+    }
+
     /// The networks that have the problem; none if it concerns a whole host. A trunk is never among them.
     pub fn networks(&self) -> impl Iterator<Item = NetworkId> {
         self.network.into_iter().chain(self.shared_with.iter().copied())
     }
 }
 
-/// The condition of the faulty part, worst first. The effect on VMs is a separate scale, [`Problem::harm`].
+/// The released words of `verify` for the condition of the faulty part, worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
     /// Frames are lost, or it is unknown whether they arrive.
@@ -89,6 +96,26 @@ pub enum Severity {
     Note,
 }
 
+impl Severity {
+    fn of(harm: Harm, kind: Kind, is_on_host: bool) -> Self {
+        match (harm, kind) {
+            // Operators may leave a host out on purpose. `assess` looks whether it has VMs.
+            (Harm::None, _) | (_, Kind::LeftOut) => Self::Note,
+            // Frames pass while the leader takes these steps.
+            (Harm::Pending, Kind::Moving | Kind::Detour | Kind::Changing | Kind::NotMeasured) => Self::Note,
+            (Harm::Pending, _) => Self::ComingUp,
+            // The leader has relaxed BFD on purpose.
+            (Harm::Risk, Kind::SlowedBfd | Kind::LossyLink) => Self::Note,
+            (Harm::Risk, _) => Self::Degraded,
+            // Only a part of the traffic is lost.
+            (_, Kind::Flapping) => Self::Degraded,
+            (_, Kind::NotEncrypting) if is_on_host => Self::Degraded,
+            _ if kind.is_measured() => Self::Degraded,
+            (Harm::Loss | Harm::Standstill, _) => Self::Broken,
+        }
+    }
+}
+
 /// Where a problem is: any combination of a network, a pool, a host and the other end of its link. The
 /// default is the whole cluster.
 #[derive(Clone, Copy, Default)]
@@ -100,11 +127,11 @@ pub struct Place {
 }
 
 impl Place {
-    /// A problem at this place, with the harm that its severity implies.
-    pub fn problem(self, severity: Severity, kind: Kind, text: String, remedy: String) -> Problem {
+    /// A problem at this place. `harm` is what VMs there would suffer, whether or not there are any.
+    pub fn problem(self, harm: Harm, kind: Kind, text: String, remedy: String) -> Problem {
         let Self { network, pool, host, peer } = self;
         Problem {
-            severity,
+            severity: Severity::of(harm, kind, host.is_some()),
             network,
             host,
             peer,
@@ -116,12 +143,7 @@ impl Place {
             pools: Vec::new(),
             shared_with: Arc::default(),
             is_local: false,
-            harm: match severity {
-                Severity::Broken => Harm::Loss,
-                Severity::Degraded => Harm::Risk,
-                Severity::ComingUp => Harm::Pending,
-                Severity::Note => Harm::None,
-            },
+            harm,
         }
     }
 

@@ -2,7 +2,7 @@
 
 use asterism_model::{HostId, Mode, unseen::Opening};
 
-use super::{Inspector, Kind, Place, Severity};
+use super::{Harm, Inspector, Kind, Place};
 use crate::{
     base::scope::Scope,
     diagnosis::{
@@ -27,7 +27,7 @@ impl Inspector<'_> {
                 false => way_out(state, host),
             };
             let place = Place { network: open.opening.way.network(), ..Place::host(host) };
-            self.report_with(Severity::Broken, Kind::StillOpen, place, open.sentence(state), remedy);
+            self.report_with(Harm::Loss, Kind::StillOpen, place, open.sentence(state), remedy);
         }
     }
 
@@ -56,7 +56,7 @@ impl Inspector<'_> {
                 Removal::Network(network) | Removal::Pool(network, _) => Place::network(network),
                 Removal::Host(host) => Place::host(host),
             };
-            self.report_with(Severity::Degraded, Kind::Stranded, place, text, remedy);
+            self.report_with(Harm::Risk, Kind::Stranded, place, text, remedy);
         }
     }
 

@@ -8,7 +8,7 @@ use asterism_model::{
 };
 
 use super::{
-    Inspector, Kind, Place, Problem, Severity,
+    Harm, Inspector, Kind, Place, Problem,
     traffic::{move_port_remedy, name_ports},
 };
 use crate::{evidence::Evidence, reconciler::Phase};
@@ -76,14 +76,14 @@ impl Inspector<'_> {
             let (names, place) = (checked.label_of(&detached), Place::host(host.id));
             let problem = if self.is_worked_on(host.id) && !is_refused {
                 let text = format!("network {names}: {label} is being connected to the shared tunnels");
-                place.problem(Severity::ComingUp, Kind::ComingUp, text, String::new())
+                place.problem(Harm::Pending, Kind::ComingUp, text, String::new())
             } else {
                 let is_wrong = detached.iter().any(|id| picture.trunk_links.contains_key(id));
                 let fault = if is_wrong { "wrong" } else { "missing" };
                 let text =
                     format!("network {names}: the patch ports to the shared tunnels are {fault} on {label}");
                 let remedy = format!("`asterctl explain {label}` shows why they are not repaired");
-                place.problem(Severity::Broken, Kind::CutOff, text, remedy)
+                place.problem(Harm::Loss, Kind::CutOff, text, remedy)
             };
             self.report_for(&detached, problem);
         }
@@ -106,12 +106,12 @@ impl Inspector<'_> {
                 "network {names}: not isolated on {label}: a port that is not Asterism's is on bridge {name} of \
                 the shared tunnels, and can reach all networks in them"
             );
-            self.report_with(Severity::Broken, Kind::Exposed, place, text, move_port_remedy(&name));
+            self.report_with(Harm::Loss, Kind::Exposed, place, text, move_port_remedy(&name));
         }
         let tagged = Vec::from_iter(bridge.settings.tagged.iter().map(String::as_str));
         if !tagged.is_empty() && picture.qinq == Qinq::OneTag && self.state.owner_id(id) != id {
             let text = format!("shared tunnels do not carry the VLAN tag of {}", name_ports(&tagged, label));
-            let problem = place.problem(Severity::Note, Kind::GuestTags, text, ALLOW_TAGS_REMEDY.into());
+            let problem = place.problem(Harm::None, Kind::GuestTags, text, ALLOW_TAGS_REMEDY.into());
             self.verification
                 .problems
                 .push(Problem { ports: tagged.into_iter().map(Into::into).collect(), ..problem });
@@ -124,7 +124,7 @@ impl Inspector<'_> {
         let hosts = self.checked.trunks.values().flat_map(|it| self.targets.members().of_network(it.trunk));
         let hosts = BTreeSet::from_iter(hosts.map(|host| host.id));
         if let Some([text, remedy]) = guest_tags_note(self.state, self.view.evidence, hosts) {
-            self.report_with(Severity::Note, Kind::GuestTags, Place::default(), text, remedy);
+            self.report_with(Harm::None, Kind::GuestTags, Place::default(), text, remedy);
         }
     }
 }

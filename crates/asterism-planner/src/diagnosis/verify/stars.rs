@@ -1,8 +1,8 @@
 //! Whether each pool of a network has its star, whether traffic follows it, and which hosts are left out.
 
-use asterism_model::{Host, LeftOut, PrivateNetwork, Resilience, problem::Harm};
+use asterism_model::{Host, LeftOut, PrivateNetwork, Resilience};
 
-use super::{Inspector, Kind, Place, Severity};
+use super::{Harm, Inspector, Kind, Place};
 use crate::{
     evidence::detour::{Detour, WayBack, detour},
     layout::links::Fabric,
@@ -19,20 +19,20 @@ impl Inspector<'_> {
             match topology.and_then(|topology| topology.stars.get(pool)) {
                 None => {
                     let is_coming = |host: &&Host| {
-                        self.pool_delay(host.id, network.id) == Some(Severity::ComingUp)
+                        self.pool_delay(host.id, network.id) == Some(Harm::Pending)
                             || self.awaits_first_contact(host.id)
                     };
-                    let (severity, what) = if self.state.hosts_of(*pool).next().is_none() {
-                        (Severity::Degraded, "has no hosts yet")
+                    let (harm, what) = if self.state.hosts_of(*pool).next().is_none() {
+                        (Harm::Risk, "has no hosts yet")
                     } else if hosts.iter().any(is_coming) {
-                        (Severity::ComingUp, "has no star-center yet")
+                        (Harm::Pending, "has no star-center yet")
                     } else if hosts.is_empty() {
-                        (Severity::Degraded, "has no star-center")
+                        (Harm::Risk, "has no star-center")
                     } else {
-                        (Severity::Broken, "has no star-center")
+                        (Harm::Loss, "has no star-center")
                     };
                     let text = format!("network {name}: pool {label} {what}");
-                    self.report(severity, Kind::NoCenter, place, text);
+                    self.report(harm, Kind::NoCenter, place, text);
                 }
                 Some(star)
                     if network.resilience == Resilience::Dual
@@ -40,7 +40,7 @@ impl Inspector<'_> {
                         && star.standby.is_none() =>
                 {
                     let text = format!("network {name}: pool {label} has no standby");
-                    self.report(Severity::Degraded, Kind::NoStandby, place, text);
+                    self.report(Harm::Risk, Kind::NoStandby, place, text);
                 }
                 Some(_) => {}
             }
@@ -80,15 +80,15 @@ impl Inspector<'_> {
             );
             let problem = match why {
                 LeftOut::NotEncrypting(_) => {
-                    place.problem(Severity::Degraded, Kind::NotEncrypting, text, String::new())
+                    place.problem(Harm::Loss, Kind::NotEncrypting, text, String::new())
                 }
                 LeftOut::NoAddress(transport) => {
                     let remedy =
                         format!("give it an address on {transport}: it joins the network automatically");
-                    place.problem(Severity::Note, Kind::LeftOut, text, remedy)
+                    place.problem(Harm::Loss, Kind::LeftOut, text, remedy)
                 }
             };
-            self.report_harmful(Harm::Loss, problem);
+            self.verification.problems.push(problem);
         }
     }
 }

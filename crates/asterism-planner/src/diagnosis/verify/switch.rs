@@ -1,8 +1,8 @@
 //! Whether a host's switch runs, and has applied its rows. Its database also answers when it has stopped.
 
-use asterism_model::{HostId, problem::Harm};
+use asterism_model::HostId;
 
-use super::{Inspector, Kind, Place, Severity};
+use super::{Harm, Inspector, Kind, Place};
 use crate::{
     base::timing,
     evidence::{Path, SessionEvidence},
@@ -20,21 +20,18 @@ enum SwitchDoubt {
 
 impl Inspector<'_> {
     pub(super) fn inspect_switch(&mut self, id: HostId, label: &str) {
-        let (severity, what) = match self.doubt_about_switch(id) {
+        let (harm, what) = match self.doubt_about_switch(id) {
             Some(SwitchDoubt::Stopped) => (
-                Severity::Broken,
+                Harm::Loss,
                 "ovs-vswitchd has not applied its configuration: it has stopped or hangs; restart it",
             ),
-            Some(SwitchDoubt::Quiet) => (
-                Severity::Broken,
-                "ovs-vswitchd counts no packets on its tunnels: it may have stopped or hang",
-            ),
-            Some(SwitchDoubt::Unconfirmed) => {
-                (Severity::ComingUp, "ovs-vswitchd has yet to show that it runs")
+            Some(SwitchDoubt::Quiet) => {
+                (Harm::Loss, "ovs-vswitchd counts no packets on its tunnels: it may have stopped or hang")
             }
+            Some(SwitchDoubt::Unconfirmed) => (Harm::Pending, "ovs-vswitchd has yet to show that it runs"),
             None => return self.inspect_unapplied(id, label),
         };
-        self.report(severity, Kind::InterfaceError, Place::host(id), format!("{label}: {what}"));
+        self.report(harm, Kind::InterfaceError, Place::host(id), format!("{label}: {what}"));
     }
 
     /// Whether the tunnel states in the host's database come from a switch that runs.
@@ -64,8 +61,7 @@ impl Inspector<'_> {
         let mut networks = self.checked.networks.iter().map(|network| &network.id);
         if networks.any(|it| picture.trunk_links.contains_key(it) || picture.firewalls.contains_key(it)) {
             let text = format!("{label}: its switch has not applied the change yet");
-            let problem = Place::host(id).problem(Severity::Note, Kind::Changing, text, String::new());
-            self.report_harmful(Harm::Pending, problem);
+            self.report(Harm::Pending, Kind::Changing, Place::host(id), text);
         }
     }
 }

@@ -2,10 +2,10 @@
 
 use asterism_model::{
     ForeignTunnel, Host, HostId, NetworkId, ObservedBridge, ObservedHost, ObservedInterface, PrivateNetwork,
-    problem::Harm, trunk::is_trunk,
+    trunk::is_trunk,
 };
 
-use super::{Inspector, Kind, Place, Problem, Severity};
+use super::{Harm, Inspector, Kind, Place, Problem};
 use crate::choices::vni;
 
 /// How many ports a message names. It counts the others, so that it stays short on a host with many VMs.
@@ -49,7 +49,7 @@ impl Inspector<'_> {
                 "network {network}: a port that is not Asterism's is on bridge {name} of {label}, outside the \
                 firewall, and can pose as any VM"
             );
-            self.report_with(Severity::Broken, Kind::Exposed, place, text, move_port_remedy(name));
+            self.report_with(Harm::Loss, Kind::Exposed, place, text, move_port_remedy(name));
         }
     }
 
@@ -60,7 +60,7 @@ impl Inspector<'_> {
                 "{label}: bridge {name} forwards nothing, since its fail_mode is secure and it has no controller"
             );
             let remedy = format!("run `ovs-vsctl del-fail-mode {name}` on {label}");
-            self.report_with(Severity::Broken, Kind::FramesLost, place, text, remedy);
+            self.report_with(Harm::Loss, Kind::FramesLost, place, text, remedy);
         }
         let (name, settings) = (&bridge.name, &bridge.settings);
         if settings.has_lost_controller {
@@ -69,14 +69,14 @@ impl Inspector<'_> {
                 connected"
             );
             let remedy = format!("run `ovs-vsctl del-fail-mode {name} -- del-controller {name}` on {label}");
-            self.report_with(Severity::Degraded, Kind::FramesLost, place, text, remedy);
+            self.report_with(Harm::Risk, Kind::FramesLost, place, text, remedy);
         }
         if settings.runs_spanning_tree {
             let text =
                 format!("{label}: bridge {name} runs spanning tree, which blocks ports and delays failovers");
             let remedy =
                 format!("run `ovs-vsctl set bridge {name} stp_enable=false rstp_enable=false` on {label}");
-            self.report_with(Severity::Degraded, Kind::FramesLost, place, text, remedy);
+            self.report_with(Harm::Risk, Kind::FramesLost, place, text, remedy);
         }
         self.inspect_ports(label, bridge, place);
     }
@@ -95,7 +95,7 @@ impl Inspector<'_> {
         };
         let (tunnels, mirrored): (Vec<&str>, Vec<&str>) =
             settings.mirror_outputs.iter().map(String::as_str).partition(is_tunnel);
-        let mut report = |severity, ports: Vec<&str>, is_limited: bool, text: &str, cleared: &str| {
+        let mut report = |harm, ports: Vec<&str>, is_limited: bool, text: &str, cleared: &str| {
             if ports.is_empty() {
                 return;
             }
@@ -104,19 +104,19 @@ impl Inspector<'_> {
             let ports = ports.into_iter().filter(|_| is_limited).map(Into::into).collect();
             self.verification
                 .problems
-                .push(Problem { ports, ..place.problem(severity, Kind::FramesLost, text, remedy) });
+                .push(Problem { ports, ..place.problem(harm, Kind::FramesLost, text, remedy) });
         };
         let (mirror, mirrors) = (
             "a mirror sends to PORTS, so no other frames pass there",
             format!("bridge {} mirrors", bridge.name),
         );
-        report(Severity::Broken, tunnels, false, mirror, &mirrors);
-        report(Severity::Note, mirrored, true, mirror, &mirrors);
+        report(Harm::Loss, tunnels, false, mirror, &mirrors);
+        report(Harm::None, mirrored, true, mirror, &mirrors);
         let [trunks, tagged] =
             [&settings.trunks, &settings.tagged].map(|it| it.iter().map(String::as_str).collect());
-        report(Severity::Note, trunks, true, "`trunks` drops untagged frames on PORTS", "port PORT trunks");
+        report(Harm::None, trunks, true, "`trunks` drops untagged frames on PORTS", "port PORT trunks");
         // `trace` compares the tags of its two ends itself.
-        report(Severity::Note, tagged, false, "`tag` limits PORTS to one VLAN", "port PORT tag");
+        report(Harm::None, tagged, false, "`tag` limits PORTS to one VLAN", "port PORT tag");
     }
 
     /// Reports a transport whose declared MTU exceeds that of the host's NICs. This is only a note, since a
@@ -132,7 +132,7 @@ impl Inspector<'_> {
             );
             let remedy =
                 "raise the MTU of the NIC, or declare the smaller one with `asterctl host update`".into();
-            self.report_with(Severity::Note, Kind::SmallMtu, Place::host(host.id), text, remedy);
+            self.report_with(Harm::None, Kind::SmallMtu, Place::host(host.id), text, remedy);
         }
     }
 
@@ -157,11 +157,11 @@ impl Inspector<'_> {
                         other.name
                     );
                     let remedy = change_key_remedy(label, other);
-                    self.report_with(Severity::Broken, Kind::InterfaceError, place, text, remedy);
+                    self.report_with(Harm::Loss, Kind::InterfaceError, place, text, remedy);
                 }
                 None => {
                     let remedy = taken_port_remedy(label, &interface.kind, error).unwrap_or_default();
-                    self.report_with(Severity::Broken, Kind::InterfaceError, place, text, remedy);
+                    self.report_with(Harm::Loss, Kind::InterfaceError, place, text, remedy);
                 }
             }
             return;
@@ -172,13 +172,7 @@ impl Inspector<'_> {
                 two networks receives the frames of the other",
                 other.name
             );
-            self.report_with(
-                Severity::Broken,
-                Kind::FramesLost,
-                place,
-                text,
-                change_key_remedy(label, other),
-            );
+            self.report_with(Harm::Loss, Kind::FramesLost, place, text, change_key_remedy(label, other));
         }
         let is_low = key.parse().is_ok_and(|key: u32| key < vni::BESIDE_FLOWS);
         let mut flows = picture.foreign_tunnels.iter().filter(|other| is_low && other.may_lose_to(interface));
@@ -191,16 +185,14 @@ impl Inspector<'_> {
             let remedy =
                 "exclude that number in the other software, or recreate the network: it gets a high number"
                     .into();
-            self.report_with(Severity::Note, Kind::FramesLost, place, text, remedy);
+            self.report_with(Harm::None, Kind::FramesLost, place, text, remedy);
         }
     }
 
     fn report_ports(&mut self, harm: Harm, ports: &[&str], place: Place, text: String, remedy: String) {
-        let problem = place.problem(Severity::Degraded, Kind::FramesLost, text, remedy);
-        self.report_harmful(
-            harm,
-            Problem { ports: ports.iter().map(|&port| port.into()).collect(), ..problem },
-        );
+        let mut problem = place.problem(harm, Kind::FramesLost, text, remedy);
+        problem.limit_to(ports.iter().map(|&port| port.into()));
+        self.verification.problems.push(problem);
     }
 
     /// Reports protected ports of VMs. A switch forwards nothing from one protected port to another, and

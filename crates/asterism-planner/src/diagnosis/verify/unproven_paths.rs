@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use asterism_model::{FeatureLevel, HostId, NetworkId, PoolId, PrivateNetwork, alarms::Alarm, problem::Harm};
+use asterism_model::{FeatureLevel, HostId, NetworkId, PoolId, PrivateNetwork, alarms::Alarm};
 
-use super::{Inspector, Kind, Place, Problem, Severity};
+use super::{Harm, Inspector, Kind, Place, Problem, Severity};
 use crate::{
     base::timing,
     evidence::paths::{End, Fault, Pair, pair_of, tag_size, tunnel_pairs},
@@ -72,8 +72,8 @@ impl<'a> Inspector<'a> {
                 "check the NIC and the switch port of {address}; if it is repaired and can't be measured, run \
                  `asterctl host undrain {label}`"
             );
-            let problem = Place::host(host).problem(Severity::Degraded, Kind::SickHost, text, remedy);
-            self.report_for(&networks, Problem { harm: Harm::Loss, ..problem });
+            let problem = Place::host(host).problem(Harm::Loss, Kind::SickHost, text, remedy);
+            self.report_for(&networks, problem);
         }
     }
 
@@ -99,7 +99,7 @@ impl<'a> Inspector<'a> {
             );
             let place = Place { peer: Some(peer), ..Place::host(host) };
             let problem =
-                place.problem(Severity::ComingUp, Kind::SickPath, text, "check again in a moment".into());
+                place.problem(Harm::Pending, Kind::SickPath, text, "check again in a moment".into());
             self.report_for(&Vec::from_iter(users.iter().map(|it| it.id)), problem);
         }
     }
@@ -132,8 +132,8 @@ impl<'a> Inspector<'a> {
         }
         for (host, networks) in awaited {
             let text = format!("{}: packets of full size are being tested", self.label(host));
-            let problem = Place::host(host).problem(Severity::Note, Kind::NotMeasured, text, String::new());
-            self.report_for(&networks, Problem { harm: Harm::Pending, ..problem });
+            let problem = Place::host(host).problem(Harm::Pending, Kind::NotMeasured, text, String::new());
+            self.report_for(&networks, problem);
         }
     }
 
@@ -171,11 +171,10 @@ impl<'a> Inspector<'a> {
         let owners = BTreeSet::from_iter(here.iter().map(|it| it.owner.id));
         let networks =
             Vec::from_iter(owners.into_iter().flat_map(|owner| self.users_of(owner)).map(|it| it.id));
-        let text = format!("{}: test packets were lost; {UNCONFIRMED}", alarm.field("about"));
+        let text = format!("{}: test packets have shown a fault; {UNCONFIRMED}", alarm.field("about"));
         let place = Place { host, peer, ..Place::default() };
-        let problem = place.problem(Severity::Degraded, kind, text, alarm.field("remedy").into());
         let harm = if alarm.is_critical { Harm::Loss } else { Harm::Risk };
-        let problem = Problem { harm, pools, ..problem };
+        let problem = Problem { pools, ..place.problem(harm, kind, text, alarm.field("remedy").into()) };
         if host.is_some() {
             self.report_for(&networks, problem);
         } else if !networks.is_empty() {

@@ -2,7 +2,7 @@
 
 use asterism_model::{FeatureLevel, Gateway, Host, HostId, Listing, Mode, PrivateNetwork};
 
-use super::{Inspector, Kind, Place, Severity};
+use super::{Harm, Inspector, Kind, Place};
 use crate::evidence::{
     gateway::{Contact, End, Obstacle, Probes, Proof, Vlan, examine},
     suspicions,
@@ -24,33 +24,31 @@ impl Inspector<'_> {
             Proof::Missing => has_probes && self.expects_peer(network, gateway, root),
             Proof::Proven | Proof::Awaited | Proof::Disputed => standby.iter().any(is_new),
         };
-        let (severity, what, remedy) = if vlan.proof == Proof::Disputed || is_split {
+        let (harm, what, remedy) = if vlan.proof == Proof::Disputed || is_split {
             let silent = Listing::from_iter(peers(root, Contact::Silent).map(|peer| self.label(peer)));
             let remedy = format!(
                 "check the tag, and these hosts' ports in the site's switch; `asterctl network move-center {name} \
                  --to HOST` tries another host"
             );
             let what = format!("may be down: no probe passes between {} and {silent}", self.label(root));
-            (Severity::Broken, what, remedy)
+            (Harm::Loss, what, remedy)
         } else if ends.iter().any(is_open) || lacks_rows && self.state.settings().mode == Mode::Active {
-            (Severity::ComingUp, "waits for probes through the VLAN".into(), String::new())
+            (Harm::Pending, "waits for probes through the VLAN".into(), String::new())
         } else if vlan.proof == Proof::Proven {
             return;
         } else if has_probes {
             let remedy = "give two more hosts of its pool the VLAN, or test it from a VM";
-            (Severity::Note, "is not proven: no second host can probe the VLAN".into(), remedy.into())
+            (Harm::None, "is not proven: no second host can probe the VLAN".into(), remedy.into())
         } else {
             let what = format!("is not proven: probes need feature level {}", FeatureLevel::VLAN_PROBES);
-            (Severity::Note, what, "run `asterctl upgrade finalize`".into())
+            (Harm::None, what, "run `asterctl upgrade finalize`".into())
         };
         let site =
             self.view.evidence.pictures.get(&root).and_then(|it| it.site_bridges.get(&vlan.place.bridge));
-        let row = site
-            .filter(|_| severity != Severity::ComingUp)
-            .and_then(|it| suspicions(it, vlan.place.tag).next());
+        let row = site.filter(|_| harm != Harm::Pending).and_then(|it| suspicions(it, vlan.place.tag).next());
         let row = row.map(|row| format!("; on {}, {row}", self.label(root))).unwrap_or_default();
         let text = format!("network {name}: the gateway to {gateway} {what}{row}");
-        self.report_with(severity, Kind::Gateway, Place::network(network.id).at(root), text, remedy);
+        self.report_with(harm, Kind::Gateway, Place::network(network.id).at(root), text, remedy);
     }
 
     /// Whether another host is about to probe the root.

@@ -2,7 +2,7 @@
 
 use asterism_model::{HostId, NetworkId, NetworkState, problem::Harm};
 
-use crate::diagnosis::verify::{Kind, Problem, Severity};
+use crate::diagnosis::verify::{Kind, Place, Problem};
 
 /// A change of one interface of a VM.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,22 +48,18 @@ impl DuplicateMac {
     pub fn problems<'a>(&'a self, state: &'a NetworkState) -> impl Iterator<Item = Problem> + 'a {
         let place = |(host, port): &(HostId, String)| format!("port {port} on {}", state.host_label(*host));
         let others = self.ports.iter().cycle().skip(1);
-        self.ports.iter().zip(others).map(move |(own, other)| Problem {
-            severity: Severity::Degraded,
-            network: Some(self.network),
-            host: Some(own.0),
-            peer: None,
-            kind: Kind::DuplicateMac,
-            pool: None,
-            text: format!("{} has the same MAC address {} as {}", place(own), self.mac, place(other)),
-            remedy:
-                "give one VM another MAC address, or stop the copy that should not run; let a migration end"
-                    .into(),
-            ports: vec![own.1.clone()],
-            pools: Vec::new(),
-            shared_with: [].into(),
-            is_local: false,
-            harm: Harm::Loss,
+        self.ports.iter().zip(others).map(move |(own, other)| {
+            let text = format!("{} has the same MAC address {} as {}", place(own), self.mac, place(other));
+            let remedy =
+                "give one VM another MAC address, or stop the copy that should not run; let a migration end";
+            let mut problem = Place::network(self.network).at(own.0).problem(
+                Harm::Loss,
+                Kind::DuplicateMac,
+                text,
+                remedy.into(),
+            );
+            problem.limit_to([own.1.clone()]);
+            problem
         })
     }
 }

@@ -135,12 +135,7 @@ impl Reader {
         if lag >= OLDEST_VIEW {
             let text =
                 format!("the leader has yet to read what hosts have sent in the last {} s", lag.as_secs());
-            found.problems.push(Place::default().problem(
-                Severity::ComingUp,
-                Kind::ComingUp,
-                text,
-                String::new(),
-            ));
+            found.problems.push(Place::default().problem(Harm::Pending, Kind::ComingUp, text, String::new()));
         }
         let duplicates = leading.vms.duplicates.iter().filter(|duplicate| {
             state.networks().contains_key(&duplicate.network) && scope.contains(duplicate.network)

@@ -11,7 +11,7 @@ use asterism_model::{
 use asterism_planner::{
     Tick,
     pools::PoolSession,
-    verify::{Kind, Place, Problem, Severity},
+    verify::{Kind, Place, Problem},
     vms::firewall_conflicts,
 };
 
@@ -43,7 +43,7 @@ pub fn problems(
             let text = format!("other software changed the flows of the firewall{repair}");
             let remedy =
                 "find what runs `ovs-ofctl` or sets `fail_mode` there; until each repair, rules may not hold";
-            inspector.report(Severity::Degraded, Kind::FirewallTampered, Some(host), &text, remedy);
+            inspector.report(Harm::Risk, Kind::FirewallTampered, Some(host), &text, remedy);
         }
         inspector.inspect_forgeries(host, bridge);
         inspector.inspect_ports(host, bridge);
@@ -53,7 +53,7 @@ pub fn problems(
         leading.pool_pictures().into_iter().filter(|(pool, _)| network.pools.contains_key(pool))
     {
         for text in firewall_conflicts(state, network.id, pool, picture) {
-            inspector.report(Severity::Degraded, Kind::FirewallTampered, None, &text, "");
+            inspector.report(Harm::Risk, Kind::FirewallTampered, None, &text, "");
         }
     }
     inspector.inspect_pools(now);
@@ -122,13 +122,13 @@ impl Inspector<'_> {
             }
             Lack::Refused(_) | Lack::Writing => "check the log of its ovs-vswitchd",
         };
-        let (severity, remedy) = match bridge.lacks_since.filter(|_| *lack != Lack::Held) {
-            Some(since) if now < since + COME_UP => (Severity::ComingUp, "check again in a moment"),
-            Some(_) if self.is_enforced() => (Severity::Broken, remedy),
-            Some(_) | None => (Severity::Degraded, remedy),
+        let (harm, remedy) = match bridge.lacks_since.filter(|_| *lack != Lack::Held) {
+            Some(since) if now < since + COME_UP => (Harm::Pending, "check again in a moment"),
+            Some(_) if self.is_enforced() => (Harm::Loss, remedy),
+            Some(_) | None => (Harm::Risk, remedy),
         };
         let text = format!("the firewall's current rules are not confirmed: {lack}");
-        self.report(severity, Kind::FirewallOutdated, Some(host), &text, remedy);
+        self.report(harm, Kind::FirewallOutdated, Some(host), &text, remedy);
     }
 
     fn inspect_forgeries(&mut self, host: HostId, bridge: &BridgeView) {
@@ -141,10 +141,10 @@ impl Inspector<'_> {
             let Some([why, remedy]) = forged::explain(&self.network.name, self.firewall, own, forgery) else {
                 continue;
             };
-            let (severity, verb) =
-                if self.is_enforced() { (Severity::Broken, "cuts") } else { (Severity::Note, "would cut") };
+            let (harm, verb) =
+                if self.is_enforced() { (Harm::Loss, "cuts") } else { (Harm::None, "would cut") };
             let text = format!("the firewall {verb} port {port} off: {why}");
-            self.report(severity, Kind::FirewallForged, Some(host), &text, &remedy).ports.push(port);
+            self.report(harm, Kind::FirewallForged, Some(host), &text, &remedy).ports.push(port);
         }
     }
 
@@ -158,14 +158,9 @@ impl Inspector<'_> {
                 format!("{who} added {count} entries to the host's connection table within {ENTRY_LIFE:?}");
             let remedy = "a full table stops the host's own connections: stop the sender or deny its UDP; or raise \
                 `nf_conntrack_max` on the hosts, and `[alarms] firewall_connections`";
-            self.report(Severity::Degraded, Kind::FirewallConnections, Some(host), &text, remedy)
-                .ports
-                .extend(port);
+            self.report(Harm::Risk, Kind::FirewallConnections, Some(host), &text, remedy).ports.extend(port);
         }
-        let judge = |is_cut| match is_cut {
-            true => (Severity::Degraded, Harm::Loss, "cuts"),
-            false => (Severity::Note, Harm::None, "would cut"),
-        };
+        let judge = |is_cut| if is_cut { (Harm::Loss, "cuts") } else { (Harm::None, "would cut") };
         let lane = self.leading.lane(host);
         let guests = picture.bridges.get(&rows.bridge).into_iter().flat_map(|bridge| &bridge.guests);
         for (port, guest) in guests.filter(|(port, _)| rows.ofports.contains_key(*port)) {
@@ -191,17 +186,16 @@ impl Inspector<'_> {
                 ),
             };
             let is_waiting = lane.is_some_and(|lane| lane.waiting_ports.contains_key(port));
-            let (severity, harm, verb) = judge(self.is_enforced() && !is_waiting);
+            let (harm, verb) = judge(self.is_enforced() && !is_waiting);
             let when = if is_waiting { " once a VM runs on it" } else { "" };
             let text = format!("the firewall {verb} port {port} off{when}: {why}");
-            let problem = self.report(severity, Kind::FramesLost, Some(host), &text, remedy);
-            (problem.ports, problem.harm) = (vec![port.clone()], harm);
+            self.report(harm, Kind::FramesLost, Some(host), &text, remedy).limit_to([port.clone()]);
         }
         if rows.ofports.len() > MAX_PORTS || self.firewall.members.len() >= MAX_MEMBERS {
             let text =
                 format!("a firewall serves only {MAX_PORTS} ports on a host, and {MAX_MEMBERS} in all");
-            let (severity, ..) = judge(self.is_enforced());
-            self.report(severity, Kind::FramesLost, Some(host), &text, "move VMs to another host or network");
+            let harm = if self.is_enforced() { Harm::Risk } else { Harm::None };
+            self.report(harm, Kind::FramesLost, Some(host), &text, "move VMs to another host or network");
         }
     }
 
@@ -212,7 +206,7 @@ impl Inspector<'_> {
         if bridge.lacks_meters {
             let text = "broadcasts have no limit, since the switch has refused a meter";
             self.report(
-                Severity::Degraded,
+                Harm::Risk,
                 Kind::FirewallOutdated,
                 Some(host),
                 text,
@@ -229,8 +223,8 @@ impl Inspector<'_> {
             let text = format!("port {port} sends {reason}; {effect}");
             let remedy = "look for a bridge or a scan in that VM; if it is intended, raise the limits or exempt the VM";
             let is_blocked = self.is_enforced() && reason != DropReason::TooManyBroadcasts;
-            let problem = self.report(Severity::Degraded, Kind::FramesLost, Some(host), &text, remedy);
-            (problem.ports, problem.harm) = (vec![port], if is_blocked { Harm::Loss } else { Harm::Risk });
+            let harm = if is_blocked { Harm::Loss } else { Harm::Risk };
+            self.report(harm, Kind::FramesLost, Some(host), &text, remedy).limit_to([port]);
         }
     }
 
@@ -243,7 +237,7 @@ impl Inspector<'_> {
                 let pool = self.state.pool_label(pool);
                 let text = old_labels_text(&pool);
                 let remedy = format!("see `asterctl pool show {pool}`; rules with `mac:` work meanwhile");
-                self.report(Severity::Degraded, Kind::FirewallOutdated, None, &text, &remedy);
+                self.report(Harm::Risk, Kind::FirewallOutdated, None, &text, &remedy);
             }
         }
     }
@@ -266,7 +260,7 @@ impl Inspector<'_> {
     /// Returns the new problem.
     fn report(
         &mut self,
-        severity: Severity,
+        harm: Harm,
         kind: Kind,
         host: Option<HostId>,
         text: &str,
@@ -275,7 +269,7 @@ impl Inspector<'_> {
         let place = host.map(|host| format!("on {}, ", self.state.host_label(host))).unwrap_or_default();
         let text = format!("network {}: {place}{text}", self.network.name);
         let problem =
-            Place { host, ..Place::network(self.network.id) }.problem(severity, kind, text, remedy.into());
+            Place { host, ..Place::network(self.network.id) }.problem(harm, kind, text, remedy.into());
         self.found.push(Problem { is_local: host.is_some(), ..problem });
         self.found.last_mut().expect("a problem was just added")
     }

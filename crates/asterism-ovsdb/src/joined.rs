@@ -21,7 +21,7 @@ use crate::{
     traffic::counter,
 };
 
-/// The switch stores its counters every 5 s. Each host of an XCP-ng pool is asked for ever, so this is longer.
+/// The switch stores its counters every 5 s. This is longer, since XCP-ng hosts are asked for ever.
 const READ_EACH: Duration = Duration::from_secs(15);
 /// An XCP-ng host with IPv6 sets a bridge up before it removes the link-local address. Meanwhile Linux sends
 /// a few reports and solicitations. The rest is a margin for a bridge that is configured again.

@@ -35,7 +35,12 @@ pub fn report(error: &anyhow::Error) -> ExitCode {
     let state = match **result {
         Problem::NotReached(_) => State::Warning,
         Problem::NotWell(_) => State::Critical,
-        _ => State::Unknown,
+        Problem::Usage(_)
+        | Problem::Certificate(_)
+        | Problem::Unavailable(_)
+        | Problem::ChangesPending
+        | Problem::Interrupted(_)
+        | Problem::Shown(_) => State::Unknown,
     };
     ExitCode::from(state as u8)
 }

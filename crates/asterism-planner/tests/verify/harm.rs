@@ -2,11 +2,16 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use asterism_model::{ObservedGuest, Operation, Timestamp, alarms::AlarmReport, problem::Harm};
+use asterism_model::{
+    ObservedGuest, Operation, Timestamp,
+    alarms::AlarmReport,
+    history::{LastVm, Report},
+    problem::Harm,
+};
 use asterism_planner::{
     evidence::PoolService,
     harm::{absences, assess},
-    verify::{Kind, Place, Problem, Severity},
+    verify::{Kind, Place, Problem},
     vms::DuplicateMac,
 };
 
@@ -194,8 +199,8 @@ fn a_duplicate_that_the_firewall_cuts_off_is_one_alarm_for_one_vm() {
     let ports = [A, B].map(|host| (host, host.to_string())).into();
     let duplicate = DuplicateMac { network: NetworkId(1), mac: "m".into(), ports };
     let place = Place::network(NetworkId(1)).at(B);
-    let cut = place.problem(Severity::Degraded, Kind::FramesLost, String::new(), String::new());
-    let cut = Problem { ports: vec![B.to_string()], harm: Harm::Loss, ..cut };
+    let cut = place.problem(Harm::Loss, Kind::FramesLost, String::new(), String::new());
+    let cut = Problem { ports: vec![B.to_string()], ..cut };
     let alarms = |mut problems: Vec<Problem>| {
         problems.extend(duplicate.problems_beside(world.state(), &problems));
         with_view(&world, |view| {
@@ -205,4 +210,17 @@ fn a_duplicate_that_the_firewall_cuts_off_is_one_alarm_for_one_vm() {
     };
     assert_eq!(alarms(Vec::new()), ["duplicate_mac:network/1 h1", "duplicate_mac:network/1 h2"]);
     assert_eq!(alarms(vec![cut]), ["frames_lost:host/p/b h2"; 2]);
+}
+
+#[test]
+fn a_host_that_dies_with_the_leader_is_named_with_its_recorded_vms() {
+    let mut world = site(1, "");
+    let vm = LastVm { network: NetworkId(1), port: "web".into(), guest: ObservedGuest::default() };
+    let report = Report { number: 1, last_vms: [(C, [vm].into())].into(), ..Report::default() };
+    world.operate("level 7");
+    world.commit(Operation::RecordHistory { epoch: world.state().epoch(), report: report.into() });
+    world.set_alive(C, false);
+    world.elect();
+    wait(&mut world, 15_000);
+    assert_eq!(alarms(&world), ["Loss unreachable:host/p/c web"]);
 }

@@ -19,7 +19,7 @@ fn a_hung_disk_is_one_warning_that_takes_the_margin() {
     let [symptom] = &examine(&facts)[..] else { panic!("{:?}", examine(&facts)) };
     assert_eq!((symptom.id.as_str(), symptom.severity), ("disk_hangs:controller/2", Severity::Warning));
     assert!(symptom.what.contains("/var/lib/asterism") && symptom.effects.contains_key(&Kind::QuorumAtRisk));
-    assert!(symptom.concerns(Check::Disk) && symptom.concerns(Check::QuorumCritical));
+    assert!([Check::Disk, Check::QuorumCritical].into_iter().all(|it| !symptom.for_check(it).is_empty()));
 }
 
 #[test]

@@ -158,6 +158,7 @@ features! {
     6 as FIREWALL_EVENTS, "events for a firewall's lost rules and moved MAC addresses", |operation| matches!(operation, Operation::RecordLostRules { .. });
     6 as MEASURED_PATHS, "measuring the paths between hosts", is_about_paths;
     7 as MAX_REVALIDATOR, "setting max-revalidator on hosts", |operation| matches!(operation, Operation::ChangeSettings(change) if change.set_max_revalidator.is_some());
+    7 as LAST_VMS, "naming the VMs of hosts that fail together with the leader", |operation| matches!(operation, Operation::RecordHistory { report, .. } if !report.last_vms.is_empty());
     7 as SICKNESS, "sick hosts that a new leader remembers", |operation| matches!(operation, Operation::RecordSickness { .. });
 
     // No operation needs the rest. An older leader would remove these settings from the hosts' tunnels.

@@ -33,6 +33,9 @@ pub struct History {
     pub of_outages: VecDeque<Arc<Recorded>>,
     /// The recent observations about VMs, oldest first.
     pub of_vms: VecDeque<Arc<Recorded>>,
+    /// The VMs of each host that had any when a leader last saw it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub last_vms: BTreeMap<HostId, Arc<[LastVm]>>,
 }
 
 /// An event for operators, as the leader has worded it.
@@ -79,7 +82,7 @@ pub struct Outage {
     pub vms: Vec<LastVm>,
 }
 
-/// A VM's port as it was last seen before an outage.
+/// A VM's port as a leader has last seen it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastVm {
     pub network: NetworkId,
@@ -96,6 +99,9 @@ pub struct Report {
     pub ended: BTreeSet<Fault>,
     pub of_outages: Vec<Observation>,
     pub of_vms: Vec<Observation>,
+    /// The hosts whose VMs differ from [`History::last_vms`], with all that they have now.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub last_vms: BTreeMap<HostId, Arc<[LastVm]>>,
 }
 
 impl Fault {
@@ -129,10 +135,12 @@ impl NetworkState {
         if self.history.reports.checked_add(1) != Some(report.number) {
             return;
         }
-        let History { reports, outages, of_outages, of_vms } = &mut *self.history;
+        let History { reports, outages, of_outages, of_vms, last_vms } = &mut *self.history;
         *reports = report.number;
         outages.retain(|outage| !report.ended.contains(&outage.fault));
         outages.extend(report.begun.iter().cloned());
+        last_vms.extend(report.last_vms.clone());
+        last_vms.retain(|host, vms| !vms.is_empty() && self.hosts.contains_key(host));
         for (list, new) in [(of_outages, &report.of_outages), (of_vms, &report.of_vms)] {
             for observation in new.iter().cloned() {
                 self.last_event = self.last_event.saturating_add(1);

@@ -21,6 +21,8 @@ use crate::{
 pub struct HostRecord<'a> {
     /// Set while the host is lost, or does not answer.
     pub outage: Option<&'a Outage>,
+    /// The VMs that a leader has last seen on the host; empty below feature level 7.
+    vms: &'a [LastVm],
     /// Set while the host is sick, and for a while afterwards.
     pub sickness: Option<&'a SicknessRecord>,
     /// Whether the host is away, and had no VMs when a leader last saw it.
@@ -71,9 +73,9 @@ pub enum Defect {
 impl<'a> HostRecord<'a> {
     /// The VMs that the host had when a leader last saw it; `None` if no leader has recorded them.
     pub fn last_vms(&self) -> Option<&'a [LastVm]> {
-        // An outage also has no VMs if its leader had never seen the host.
-        let of_outage = self.outage.map(|outage| outage.vms.as_slice()).filter(|vms| !vms.is_empty());
-        of_outage.or(self.was_empty.then_some(&[]))
+        // An empty list proves nothing: the leader that wrote it may never have seen the host.
+        let of_outage = self.outage.map_or(&[][..], |outage| &outage.vms);
+        [self.vms, of_outage].into_iter().find(|vms| !vms.is_empty()).or(self.was_empty.then_some(&[]))
     }
 }
 
@@ -93,6 +95,7 @@ impl NetworkState {
         HostRecord {
             // A host that was silent and is then lost has two outages.
             outage: outages.max_by_key(|outage| !outage.vms.is_empty()).map(AsRef::as_ref),
+            vms: self.history.last_vms.get(&host).map_or(&[], AsRef::as_ref),
             sickness: self.sickness.get(&host),
             was_empty: self.alarms.absences.empty_hosts.contains(&host),
             is_new: self.unseen.hosts.contains(&host),

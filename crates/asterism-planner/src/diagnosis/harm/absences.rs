@@ -20,7 +20,7 @@ pub fn absences(state: &NetworkState, lanes: &[LaneStatus], now: Timestamp) -> A
         state.hosts().get(&lane.host).is_some_and(|host| host.is_in_maintenance() || !lane.evidence.answers())
     };
     let is_empty = |lane: &&LaneStatus| match lane.picture {
-        Some(_) => !last_ports(lane, None).any(|port| port.has_device()),
+        Some(_) => !last_ports(lane, &[]).any(|port| port.has_device()),
         None => state.host_record(lane.host).was_empty,
     };
     let empty_hosts = lanes.iter().filter(is_away).filter(is_empty).map(|lane| lane.host).collect();

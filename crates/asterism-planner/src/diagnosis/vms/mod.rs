@@ -17,7 +17,7 @@ use std::{
 
 use asterism_model::{
     HostId, NetworkId, NetworkState, ObjectRef, ObservedBridge, ObservedGuest, ObservedPool,
-    ObservedPoolNetwork, ObservedVm, PoolId, PoolNetworkKey, XapiUuid, history::Outage,
+    ObservedPoolNetwork, ObservedVm, PoolId, PoolNetworkKey, XapiUuid, history::LastVm,
     observed::is_local_id,
 };
 
@@ -70,7 +70,7 @@ impl<'a> VmPort<'a> {
 
 /// The ports of the VMs that are on a host, or on their way to or from it; none if it does not answer.
 pub fn ports(lane: &LaneStatus) -> impl Iterator<Item = VmPort<'_>> {
-    last_ports(lane, None).filter(|port| lane.evidence.answers() && port.has_device())
+    last_ports(lane, &[]).filter(|port| lane.evidence.answers() && port.has_device())
 }
 
 /// The [`ports`] of a host on which a VM runs, without the waiting ones.
@@ -86,14 +86,15 @@ pub fn known_vms<'a>(
     let record = lane.picture.is_none().then(|| state.host_record(lane.host));
     // A host that no leader has reached has no tunnels, so only its pool can have put a VM on a network.
     let is_known = record.is_none_or(|it| it.last_vms().is_some() || it.is_new && !lane.pool_runs_vms);
-    is_known.then(|| last_ports(lane, record.and_then(|it| it.outage)).filter(VmPort::has_device))
+    is_known.then(|| {
+        last_ports(lane, record.and_then(|it| it.last_vms()).unwrap_or_default()).filter(VmPort::has_device)
+    })
 }
 
-/// All VM ports in a host's last picture. Without a picture, the ports that an earlier leader recorded with
-/// the host's outage.
-pub fn last_ports<'a>(lane: &'a LaneStatus, outage: Option<&'a Outage>) -> impl Iterator<Item = VmPort<'a>> {
+/// All VM ports in a host's last picture. Without a picture, those that an earlier leader has `recorded`.
+pub fn last_ports<'a>(lane: &'a LaneStatus, recorded: &'a [LastVm]) -> impl Iterator<Item = VmPort<'a>> {
     let bridges = lane.picture.iter().flat_map(|picture| picture.bridges.values());
-    let recorded = outage.filter(|_| lane.picture.is_none()).into_iter().flat_map(|outage| &outage.vms);
+    let recorded = recorded.iter().filter(|_| lane.picture.is_none());
     let recorded = recorded.map(|vm| VmPort {
         network: vm.network,
         host: lane.host,

@@ -31,7 +31,8 @@ impl Reader {
 
         let wanted: BTreeSet<NetworkId> = networks.iter().map(|network| network.id).collect();
         let lanes = || hosts.iter().filter_map(|host| leading.lane(host.id));
-        let all = lanes().flat_map(|lane| last_ports(lane, state.host_record(lane.host).outage));
+        let all = lanes()
+            .flat_map(|lane| last_ports(lane, state.host_record(lane.host).last_vms().unwrap_or_default()));
         let is_ours = |port: &VmPort<'_>| request.network.is_none() && state.has_known(port.network);
         let mut found: Vec<VmPort<'_>> =
             all.filter(|port| wanted.contains(&port.network) || is_ours(port)).collect();

@@ -1,18 +1,18 @@
-//! Writes outages and the events of VMs to the replicated history, beside the leader's loop (ADR 44).
+//! Writes outages, the VMs of hosts, and their events to the replicated history, beside the leader's loop (ADR 44).
 
 mod wording;
 
-use std::{cell::LazyCell, sync::Arc, time::Duration};
+use std::{cell::LazyCell, collections::BTreeMap, sync::Arc, time::Duration};
 
 use asterism_api::v1;
 use asterism_model::{
-    FeatureLevel, NetworkState, Operation,
+    FeatureLevel, HostId, NetworkState, ObservedHost, Operation,
     history::{Fault, LastVm, Observation, Outage, Report},
 };
 use asterism_planner::{
     HealthTimeouts,
     outages::{OutageChange, OutageTracker},
-    vms::known_vms,
+    vms::{VmPort, known_vms, running_ports},
 };
 use asterism_raft::Replica;
 use serde::Serialize;
@@ -37,6 +37,8 @@ pub(super) struct Historian {
     epoch: u64,
     outages: OutageTracker,
     last_vm_event: u64,
+    /// The picture of each host whose VMs were last compared with the state, and its number of waiting ports.
+    compared: BTreeMap<HostId, (Arc<ObservedHost>, usize)>,
 }
 
 impl Historian {
@@ -49,6 +51,7 @@ impl Historian {
             epoch,
             outages: OutageTracker::default(),
             last_vm_event: 0,
+            compared: BTreeMap::new(),
         }
     }
 
@@ -90,6 +93,9 @@ impl Historian {
         let mut report = Report::default();
         self.add_outages(&state, view, &mut report);
         self.add_vm_events(&state, view, &mut report);
+        if state.level() >= FeatureLevel::LAST_VMS {
+            self.add_last_vms(&state, view, &mut report);
+        }
         (report != Report::default()).then(|| Report { number: state.history().reports + 1, ..report })
     }
 
@@ -119,6 +125,25 @@ impl Historian {
         }
     }
 
+    /// Keeps the VMs of each host in the state, since a host may fail together with this leader.
+    fn add_last_vms(&mut self, state: &NetworkState, view: &LeadingView, report: &mut Report) {
+        self.compared.retain(|host, _| state.hosts().contains_key(host));
+        let mut total = 0;
+        for lane in view.lanes.iter().filter(|lane| lane.evidence.answers()) {
+            let Some(picture) = lane.picture.as_ref().filter(|_| total <= MAX_BYTES) else { continue };
+            let waiting = lane.waiting_ports.len();
+            let before = self.compared.insert(lane.host, (Arc::clone(picture), waiting));
+            if before.is_some_and(|before| Arc::ptr_eq(&before.0, picture) && before.1 == waiting) {
+                continue;
+            }
+            let vms = to_record(running_ports(lane));
+            if state.history().last_vms.get(&lane.host).map_or(&[][..], AsRef::as_ref) != vms {
+                total += bytes(&vms);
+                report.last_vms.insert(lane.host, vms.into());
+            }
+        }
+    }
+
     fn add_vm_events(&mut self, state: &NetworkState, view: &LeadingView, report: &mut Report) {
         let (directory, after, mut total) = (LazyCell::new(|| view.vm_directory()), self.last_vm_event, 0);
         for event in view.vms.events.iter().filter(|event| event.sequence > after) {
@@ -140,7 +165,10 @@ impl Historian {
 fn vms(state: &NetworkState, view: &LeadingView, fault: Fault) -> Vec<LastVm> {
     let of_pool = state.hosts().values().filter(|host| fault == Fault::Unreachable(host.pool));
     let lanes = of_pool.map(|host| host.id).chain(fault.host()).filter_map(|host| view.lane(host));
-    let ports = lanes.filter_map(|lane| known_vms(state, lane)).flatten();
+    to_record(lanes.filter_map(|lane| known_vms(state, lane)).flatten())
+}
+
+fn to_record<'a>(ports: impl Iterator<Item = VmPort<'a>>) -> Vec<LastVm> {
     let vms = ports.map(|it| LastVm { network: it.network, port: it.port.into(), guest: it.guest.clone() });
     vms.scan(0, |total, vm| {
         *total += bytes(&vm);

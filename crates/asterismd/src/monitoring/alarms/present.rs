@@ -24,6 +24,8 @@ pub struct Present<'a> {
     silent: BTreeSet<&'a str>,
     /// The networks with tunnels that are neither up nor down yet, or whose firewall is being written.
     coming_up: BTreeSet<&'a str>,
+    /// The networks with a host whose flows the leader can't read.
+    unread_flows: BTreeSet<&'a str>,
 }
 
 /// One alarm, as a look shows it.
@@ -94,6 +96,9 @@ impl<'a> Present<'a> {
         } else if is_note {
             self.notes.insert(id, symptom);
         }
+        if kind == Kind::FirewallOutdated {
+            self.unread_flows.extend(symptom.place.network.as_deref());
+        }
         for (kind, effect) in &symptom.effects {
             let ids = effect.ids.iter().map(String::as_str);
             self.silent.extend(ids.clone().filter(|_| kind.hides_object()));
@@ -115,7 +120,10 @@ impl<'a> Present<'a> {
         let is_unseen = is_silent(Kind::ControllerDown)
             || check == Check::Pools && (is_silent(Kind::XapiUnreachable) || is_silent(Kind::AccountRefused))
             || is_on_silent_host;
+        let is_from_flows =
+            matches!(kind_of(alarm), Kind::FirewallForged | Kind::FirewallConnections | Kind::FramesLost);
         self.unknown.contains(&check)
+            || is_from_flows && self.unread_flows.contains(alarm.field("network"))
             || self.covered.contains(id)
             || alarm.field(WITNESSES).split(' ').any(|host| {
                 self.silent.contains(Object::Host(host.into()).alarm_id(Kind::Unreachable).as_str())

@@ -58,10 +58,14 @@ impl Inspector<'_> {
     /// network's own tunnels. For these rows, only the switch's confirmation does.
     fn inspect_unapplied(&mut self, id: HostId, label: &str) {
         let Some(picture) = self.view.evidence.pictures.get(&id).filter(|it| it.lags) else { return };
-        let mut networks = self.checked.networks.iter().map(|network| &network.id);
-        if networks.any(|it| picture.trunk_links.contains_key(it) || picture.firewalls.contains_key(it)) {
-            let text = format!("{label}: its switch has not applied the change yet");
-            self.report(Harm::Pending, Kind::Changing, Place::host(id), text);
-        }
+        let networks = self.checked.networks.iter().map(|network| network.id);
+        let networks = Vec::from_iter(
+            networks.filter(|it| picture.trunk_links.contains_key(it) || picture.firewalls.contains_key(it)),
+        );
+        let text = format!("{label}: its switch has not applied the change yet");
+        self.report_for(
+            &networks,
+            Place::host(id).problem(Harm::Pending, Kind::Changing, text, String::new()),
+        );
     }
 }

@@ -60,7 +60,7 @@ fn each_law_finds_its_planted_bugs() {
         (Breakage::QuietUnreported, [SwitchesStop, NewLeader], "told"),
         (Breakage::DefectsUnseen, [CenterDropsLarge, NewLeader], "told"),
         (Breakage::AlarmsMisplaced, [LeafCutOff, NewLeader], "told"),
-        (Breakage::LossIsWarning, [LinkLoses, NewLeader], "told"),
+        (Breakage::LossIsWarning, [LeafLoses, NewLeader], "told"),
         (Breakage::UnmeasuredIsClean, [CenterDropsLarge, DeafLeader], "evidence"),
         (Breakage::AlarmsForgotten, [LinkLoses, DeafLeader], "evidence"),
         (Breakage::WaitsIgnoreLoss, [LeafLoses, NewLeader], "waits"),
@@ -72,18 +72,4 @@ fn each_law_finds_its_planted_bugs() {
     }
     let mut of_trials = Breakage::ALL.iter().filter(|broken| broken.needs_trials());
     assert!(of_trials.all(|broken| bugs.iter().any(|(listed, ..)| listed == broken)));
-}
-
-#[test]
-fn zz() {
-    let Ok(seeds) = std::env::var("TRIALS") else { return };
-    for seed in seeds.split(',') {
-        let trial = trials()[seed.parse::<usize>().unwrap() - 1];
-        let t = std::time::Instant::now();
-        let outcome = trial.run(&Options { is_traced: true, ..Options::default() });
-        if std::env::var("TRACE").is_ok() {
-            println!("{}", outcome.lines.join("\n"));
-        }
-        println!("{trial} {:?} {:?}", t.elapsed(), outcome.violation);
-    }
 }

@@ -113,6 +113,8 @@ struct Run {
 
 impl Run {
     fn new(world: World) -> Self {
+        let is_well = report::ask(&world).is_some_and(|report| report.passes());
+        assert!(is_well, "a `verify` that fails without a fault would keep the laws by accident");
         Self {
             world,
             troubles: Vec::new(),

@@ -1,4 +1,4 @@
-//! A sick host carries the traffic of other hosts for less than a minute, and never again after that.
+//! A sick host carries the traffic of other hosts for less than a minute, and never again once it is replaced.
 
 use std::collections::BTreeSet;
 
@@ -10,9 +10,10 @@ use crate::sim::world::World;
 
 #[derive(Default)]
 pub struct Roles {
-    /// The faults that harmed VMs of other hosts at the last look.
-    spreading: BTreeSet<Trouble>,
-    /// The faults that have stopped doing so.
+    /// The faults that have harmed VMs of other hosts.
+    spread: BTreeSet<Trouble>,
+    /// Those of them whose host has since given up its role. A drain alone does not count, since a new leader
+    /// begins an unfinished move again.
     contained: BTreeSet<Trouble>,
 }
 
@@ -25,13 +26,21 @@ impl Roles {
         if let Some(loss) = traffic.all().find(is_back) {
             return Err(format!("the sick host has its role again: {}", loss.describe(world)));
         }
-        let spreading = traffic.all().filter_map(|loss| third_party(&loss)).collect();
-        for fault in std::mem::replace(&mut self.spreading, spreading).difference(&self.spreading) {
-            world.tally.count("sick centers that were replaced");
-            self.contained.insert(*fault);
+        self.spread.extend(traffic.all().filter_map(|loss| third_party(&loss)));
+        for fault in &self.spread {
+            if !is_at_center(world, *fault) && self.contained.insert(*fault) {
+                world.tally.count("sick centers that were replaced");
+            }
         }
         Ok(())
     }
+}
+
+fn is_at_center(world: &World, fault: Trouble) -> bool {
+    let state = world.consensus.state();
+    let stars = state.topologies().values().flat_map(|topology| topology.stars.values());
+    let mut centers = stars.filter_map(|star| world.machine_at(&state.hosts()[&star.center.holder].ovsdb));
+    centers.any(|machine| fault.culprit() == Some(Culprit::Host(machine)))
 }
 
 /// The cause of a loss, if that is the fault of a host on which neither VM runs.

@@ -125,7 +125,8 @@ fn a_flapping_link_is_told_and_both_a_false_and_a_missing_alarm_are_found() {
     });
 }
 
-/// With these seeds, the port of the preferred center drops large packets. Its deadlines pass under the first leader.
+/// With these seeds, the port of the preferred center drops large packets. Its deadlines pass under the
+/// first leader.
 #[test]
 fn a_sick_center_keeps_the_laws_through_a_change_of_leaders_and_planted_bugs_do_not() {
     end_to_end!(|| {

@@ -2,7 +2,7 @@
 //!
 //! | law | oracle |
 //! |---|---|
-//! | If VMs on live hosts have lost traffic for a minute, `verify` fails, and a critical alarm names the right host or link. | `told` |
+//! | After a minute of loss, `verify` fails, and a critical alarm names the right host or link. | `told` |
 //! | Taking evidence away never improves a verdict, and never ends an alarm. | `evidence` |
 //! | A wait succeeds exactly if the list of problems has nothing against its change. | `waits` |
 //! | A sick center loses its role within a minute, and does not get it back. | `roles` |

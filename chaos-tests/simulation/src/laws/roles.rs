@@ -1,4 +1,4 @@
-//! A sick host carries the traffic of other hosts for less than a minute, and never again once it is replaced.
+//! A sick host carries the traffic of other hosts for less than a minute, and not once it is replaced.
 
 use std::collections::BTreeSet;
 

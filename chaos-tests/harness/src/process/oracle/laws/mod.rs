@@ -3,7 +3,7 @@
 //!
 //! | promise | law |
 //! |---|---|
-//! | `culprits` | If VMs on live hosts have lost traffic for a minute, `verify` fails, and a critical alarm names the right host. |
+//! | `culprits` | After a minute of loss, `verify` fails, and a critical alarm names the right host. |
 //! | `lasting alarms` | Once that is told, nothing but the repair improves the verdict or ends the alarm. |
 //! | `waits` | A wait fails while VMs lose traffic, and succeeds while `verify` passes. |
 //! | `sick centers` | After its deadline, a sick port costs no VMs of other hosts their large probes. |

@@ -136,6 +136,14 @@ fn a_new_leader_ends_a_sickness_once_it_has_measured() {
 }
 
 #[test]
+fn a_repaired_host_is_not_blamed_for_the_limit_of_its_pool() {
+    let mut trial = Trial::dual(&[4]);
+    trial.defect = Box::new(|from, to| Some(Limit(if from == 1 || to == 1 { 1200 } else { 1400 })));
+    assert!(trial.run(60).alarms().contains(&SICK.to_owned()));
+    assert_eq!(trial.sicken(&[1, 2, 3, 4], Limit(1400)).run(90).alarms(), ["sick_path:pool/p1"]);
+}
+
+#[test]
 fn an_operator_ends_a_sickness_that_cannot_be_measured() {
     for order in ["enable p1/h1", "settings measure-paths=false"] {
         let mut trial = with_sick_preferred_host(Limit(1350));

@@ -77,9 +77,16 @@ impl PathTable {
         let mut sick = BTreeMap::new();
         for end in comparison.by_end.keys() {
             let (known, Some(found)) = (self.sick.get(end), comparison.sickness(*end)) else { continue };
-            // A host that is sick already stays so while it has a fault, even without accusers.
-            if known.is_some() || comparison.is_to_blame(*end) {
+            // A host that is sick already stays so while it has its fault, even without accusers. After its
+            // limit has risen, the rest may be that of its whole pool.
+            let has_risen = matches!(
+                (known.map(|it| it.fault), found.fault),
+                (Some(Fault::Limit { largest: before, is_exact: true }), Fault::Limit { largest, .. }) if largest > before
+            );
+            if known.is_some() && !has_risen || comparison.is_to_blame(*end) {
                 sick.insert(*end, Sickness { since: known.unwrap_or(&found).since, ..found });
+            } else if has_risen {
+                self.healed.insert(*end);
             }
         }
         let is_unexplained = |pair: &Pair| !pair.iter().any(|end| sick.contains_key(end));

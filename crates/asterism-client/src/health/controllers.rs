@@ -20,7 +20,7 @@ pub fn fold_controllers(
         fold(found, &Object::Controller(*node).alarm_id(Kind::ControllerDown), site);
     }
     let is_absent_voter = |symptom: &Symptom| {
-        matches!(symptom.alarm, Kind::ControllerDown | Kind::ControllerRefused)
+        matches!(symptom.alarm, Kind::ControllerDown | Kind::ControllerRefused | Kind::DiskHangs)
             && cluster.replicas.iter().any(|it| it.is_voter && symptom.object == Object::Controller(it.node))
     };
     let causes = found.iter().filter(|it| is_absent_voter(it) || it.controllers.iter().any(is_absent_voter));

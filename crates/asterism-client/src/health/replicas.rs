@@ -102,12 +102,10 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
         found.push(Symptom::new(Kind::NoLeader, Object::Cluster, Harm::Standstill, what).remedy(remedy));
     } else if left < all && left == majority {
         let what = format!("{voters}: one more failure loses the quorum");
-        let cause = hung.first().filter(|_| left + hung.len() == all);
-        found.push(Symptom {
-            cause: cause.map(|node| Object::Controller(*node).alarm_id(Kind::DiskHangs)),
-            ..Symptom::new(Kind::QuorumAtRisk, Object::Cluster, Harm::Risk, what)
-                .remedy("restart the controllers that don't answer")
-        });
+        found.push(
+            Symptom::new(Kind::QuorumAtRisk, Object::Cluster, Harm::Risk, what)
+                .remedy("restart the controllers that don't answer"),
+        );
     } else if all % 2 == 0 {
         let tolerated = (all - 1) / 2;
         let what = format!("{all} voters tolerate no more failures than {}: {tolerated}", all - 1);

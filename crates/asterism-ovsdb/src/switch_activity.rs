@@ -1,8 +1,8 @@
 //! Notices a switch that shows no sign of life, although its database answers (ADR 63).
 //!
 //! The database keeps the last BFD states of a switch that has died. A switch that runs stores the counters
-//! of its interfaces every 5 s, and BFD keeps those of tunnels growing. So the session reads a few counters at
-//! intervals, and reports when none has changed. That is no fault yet: the switch may only be idle.
+//! of its interfaces every 5 s, and BFD keeps those of tunnels growing. So the session reads a few counters
+//! at intervals, and reports when none has changed. That is no fault yet: the switch may only be idle.
 
 use std::{sync::Arc, time::Duration};
 
@@ -54,7 +54,10 @@ impl ActivityCheck {
         let interfaces = || replica.rows(Table::Interface);
         let with_bfd = interfaces().filter(|(_, row)| row.get("bfd_status", "state") == Some("up"));
         let selects = with_bfd.chain(interfaces()).take(INTERFACES).map(|(uuid, _)| select_counters(uuid));
-        self.request = session.send("transact", [json!(DATABASE)].into_iter().chain(selects).collect()).ok();
+        if interfaces().next().is_some() {
+            self.request =
+                session.send("transact", [json!(DATABASE)].into_iter().chain(selects).collect()).ok();
+        }
         self.next = Instant::now() + READ_EACH;
     }
 }

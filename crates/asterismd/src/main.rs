@@ -9,7 +9,7 @@ use std::{
 };
 
 use anyhow::Context as _;
-use asterism_model::{HostPort, Name, pasted};
+use asterism_model::{HostPort, Name, chain, pasted};
 use asterismd::{
     Config,
     base::{
@@ -137,7 +137,7 @@ fn main() -> ExitCode {
 }
 
 fn print_error(error: &anyhow::Error) {
-    eprintln!("asterismd: {error:#}");
+    eprintln!("asterismd: {}", chain(error.as_ref()));
     explain_pasted();
 }
 

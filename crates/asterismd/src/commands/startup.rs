@@ -112,7 +112,7 @@ impl Findings {
     }
 
     fn refuse(&mut self, error: &anyhow::Error) {
-        self.refusals.push(format!("{error:#}"));
+        self.refusals.push(chain(error.as_ref()));
     }
 }
 
@@ -204,7 +204,7 @@ mod tests {
             let config = load(dir.path(), from, to);
             let refusals = check(&config, NOW).refusals;
             assert!(refusals.iter().any(|refusal| refusal.contains(reported)), "{to}: {refusals:?}");
-            let refused = Startup::prepare(&config).err().map(|error| format!("{error:#}"));
+            let refused = Startup::prepare(&config).err().map(|error| chain(error.as_ref()));
             assert!(refused.as_ref().is_some_and(|refused| refusals.contains(refused)), "{to}: {refused:?}");
         }
     }
@@ -255,7 +255,7 @@ mod tests {
             fs::write(dir.path().join("node1.key"), key_pem).unwrap();
             let config = load(dir.path(), "1", "1");
             let refusals = check(&config, NOW).refusals;
-            let refused = Startup::prepare(&config).err().map(|error| format!("{error:#}"));
+            let refused = Startup::prepare(&config).err().map(|error| chain(error.as_ref()));
             assert_eq!(refusals, refused.into_iter().collect::<Vec<_>>());
             let reported = refusals.iter().any(|refusal| {
                 refusal.starts_with("tls.ca: it may not sign others")

@@ -1,4 +1,4 @@
-//! Writes outages, the VMs of hosts, and their events to the replicated history, beside the leader's loop (ADR 44).
+//! Writes outages, VMs and their events to the replicated history, beside the leader's loop (ADR 44).
 
 mod wording;
 

@@ -116,7 +116,7 @@ test!(a_usage_error_sends_no_request, |setup| {
         ! asterctl: endpoint: `nowhere:x` [..]HOST:PORT[..]
         exit 2
         $ pool list --ca /nonexistent/ca.pem
-        ! asterctl: --ca: reading /nonexistent/ca.pem: No such file or directory (os error 2)
+        ! asterctl: --ca: reading /nonexistent/ca.pem: No such file or directory
         exit 7
     "#]]);
     assert!(setup.ok("completions bash").contains("_asterctl()"));

@@ -3,8 +3,9 @@
 //!
 //! A problem is *against* a change if it is in a network or on a host that the change names, and
 //!
-//! - the leader is still working on it ([`Harm::Pending`]), or
-//! - VMs lose traffic or isolation, or would if they ran there.
+//! - the leader is still working on it ([`Harm::Pending`]),
+//! - VMs lose traffic or isolation, or would if they ran there, or
+//! - a firewall may apply its rules to the wrong VMs, because their pool does not answer.
 //!
 //! Missing redundancy and declared maintenance are against no change. Neither is a host that does not answer:
 //! the wait names such hosts itself, and the caller decides whether to wait for them.
@@ -58,8 +59,8 @@ impl<'a> Change<'a> {
     /// The problems of the list that are against the change, worst first.
     pub fn obstacles(&self, all: Vec<Assessed<'_>>) -> Vec<Problem> {
         let found = all.into_iter().map(|it| it.problem);
-        let mut found =
-            Vec::from_iter(found.filter(|it| stops_traffic(it) && self.is_seen(it) && self.touches(it)));
+        let found = found.filter(|it| stops_traffic(it) || has_old_labels(it));
+        let mut found = Vec::from_iter(found.filter(|it| self.is_seen(it) && self.touches(it)));
         found.sort();
         found
     }
@@ -117,6 +118,11 @@ fn stops_traffic(problem: &Problem) -> bool {
         || problem.severity == Severity::Degraded
             && problem.kind.is_measured()
             && problem.kind != Kind::DuplicatePackets
+}
+
+/// Whether a firewall as a whole, and not on one host, is out of date.
+fn has_old_labels(problem: &Problem) -> bool {
+    problem.kind == Kind::FirewallOutdated && problem.host.is_none()
 }
 
 /// The planner's problems that are against a change of these networks and hosts.

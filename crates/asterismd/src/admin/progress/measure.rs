@@ -14,7 +14,7 @@ use asterism_raft::View;
 use super::touched::{Touched, records};
 use crate::{
     admin::{pool_status::in_names, read::Reader},
-    leader::{LeadingView, firewall::old_labels},
+    leader::LeadingView,
     monitoring::live,
 };
 
@@ -184,11 +184,6 @@ impl Moment<'_> {
     /// A change is not verified just because tunnels are up.
     fn first_problem(&self, touched: &Touched) -> Option<String> {
         let (state, view) = (&self.view.state, self.leading.for_verification(self.timeouts, self.now));
-        if let Some(why) =
-            records(state, &touched.networks).find_map(|it| old_labels(state, self.leading, it))
-        {
-            return Some(why);
-        }
         let change = Change::new(state, view, &touched.networks, &touched.tunnels, &touched.hosts);
         let scope = Some(change.scope()).filter(|scope| !scope.is_empty())?;
         let found = self.reader.find_problems(state, self.leading, &scope);

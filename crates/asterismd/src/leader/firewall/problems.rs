@@ -25,7 +25,7 @@ pub const CLIENT_ONLY: &str = "switches can't call the leader, because its `ovsd
 const COME_UP: Duration = Duration::from_secs(10);
 /// How long a repaired edit stays a problem, so that it raises an alarm.
 const EDIT_MEMORY: Duration = Duration::from_secs(30);
-/// How long the names and tags of a silent pool count as current. It covers a restart of its toolstack.
+/// How long a silent pool's old names and tags raise no alarm. It covers a restart of its toolstack.
 const TAG_LIFE: Duration = Duration::from_secs(25);
 
 pub fn problems(
@@ -60,7 +60,7 @@ pub fn problems(
     inspector.found
 }
 
-/// Why a change of the network can't be verified, if its rules may select the wrong VMs.
+/// Why the network's rules may select the wrong VMs, in the words of [`problems`].
 pub fn old_labels(state: &NetworkState, leading: &LeadingView, network: &PrivateNetwork) -> Option<String> {
     let firewall = network.active_firewall()?;
     let pool = network.pools.keys().find(|pool| silent_since(leading, **pool).is_some())?;
@@ -231,13 +231,13 @@ impl Inspector<'_> {
     fn inspect_pools(&mut self, now: Tick) {
         for &pool in self.network.pools.keys() {
             if let Some(since) = silent_since(self.leading, pool)
-                && now >= since + TAG_LIFE
                 && selects_by_labels(self.firewall)
             {
                 let pool = self.state.pool_label(pool);
                 let text = old_labels_text(&pool);
                 let remedy = format!("see `asterctl pool show {pool}`; rules with `mac:` work meanwhile");
-                self.report(Harm::Risk, Kind::FirewallOutdated, None, &text, &remedy);
+                let harm = if now < since + TAG_LIFE { Harm::Pending } else { Harm::Risk };
+                self.report(harm, Kind::FirewallOutdated, None, &text, &remedy);
             }
         }
     }

@@ -69,7 +69,8 @@ add_vm() {
     local bridge
     if [ "$kind" != ovn ]; then
         bridge=$(asterctl network show "n$count" | sed -n 's/^bridge: *//p')
-        at "$1" "ovs-vsctl --timeout 120 add-port $bridge v$count -- set Interface v$count type=internal"
+        at "$1" "ovs-vsctl --timeout 120 add-port $bridge v$count -- set Interface v$count type=internal \
+            external_ids:iface-id=v$count-$2"
     fi
     at "$1" "ip addr add 192.168.7.$2/24 dev v$count && ip link set v$count up"
 }

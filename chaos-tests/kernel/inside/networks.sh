@@ -78,7 +78,8 @@ delete_networks() {
     for network in "${networks[@]}"; do asterctl network delete "${network%% *}" --wait committed >/dev/null; done
 }
 
-# Each network has a VM on each host: a port of the network's bridge, with an address.
+# Each network has a VM on each host: a port of the network's bridge, with an address. Without its id, the port would
+# count as the host's own.
 vms() {
     local name vni number ports addresses host waiting=()
     for number in "${!hosts[@]}"; do
@@ -86,6 +87,7 @@ vms() {
         for network in "${networks[@]}"; do
             read -r _ vni _ <<<"$network"
             ports+=" -- --may-exist add-port ast$((vni - 100)) vm$vni -- set interface vm$vni type=internal mtu_request=1400"
+            ports+=" external_ids:iface-id=vm$vni-$number"
             # A repeated `ovs-vsctl` call does not wait for ports that are still being created.
             addresses+=" until ip addr replace 192.168.$vni.$((number + 1))/24 dev vm$vni; do [ \$SECONDS -lt 120 ] && sleep 1 || exit 1; done;"
             addresses+=" ip link set vm$vni up;"

@@ -26,14 +26,28 @@ const BARRIER: u8 = 20;
 const BUNDLE_CONTROL: u8 = 33;
 const BUNDLE_ADD: u8 = 34;
 const HEADER: usize = 8;
-/// How a match of the destination address begins. The address follows, and two bytes of padding.
-const MATCH: [u8; 8] = [0, 1, 0, 14, 0x80, 0, 6, 6];
+/// The positions of a flow's table, command and first field in the body of `BUNDLE_ADD`.
+const TABLE: usize = 32;
+const COMMAND: usize = 33;
+const FIELDS: usize = 60;
+const ADD_FLOW: u8 = 0;
+/// The header of the field with the destination address. The address follows.
+const DESTINATION: [u8; 4] = [0x80, 0, 6, 6];
 const REDIAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct TestBridge {
     controller: SocketAddr,
     datapath_id: u64,
+}
+
+/// The flows that the leader has written.
+#[derive(Default)]
+struct Flows {
+    /// The addresses whose frames table 0 counts.
+    counted: BTreeSet<Mac>,
+    /// The other tables that have a flow. They count damaged frames, and this underlay damages none.
+    other_tables: BTreeSet<u8>,
 }
 
 impl TestBridge {
@@ -57,7 +71,7 @@ impl TestBridge {
         socket.set_nodelay(true)?;
         let mut stream = SslStream::new(Ssl::new(&shared.tls)?, BufReader::new(socket))?;
         Pin::new(&mut stream).connect().await?;
-        let mut flows = BTreeSet::new();
+        let mut flows = Flows::default();
         loop {
             let mut header = [0; HEADER];
             stream.read_exact(&mut header).await?;
@@ -76,7 +90,7 @@ impl TestBridge {
         self,
         kind: u8,
         body: Vec<u8>,
-        flows: &mut BTreeSet<Mac>,
+        flows: &mut Flows,
         underlay: &Underlay,
     ) -> Option<(u8, Vec<u8>)> {
         let mut frames = underlay.frames.lock().unwrap();
@@ -85,17 +99,17 @@ impl TestBridge {
             BARRIER => return Some((kind + 1, body)),
             FEATURES => return Some((kind + 1, self.datapath_id.to_be_bytes().into())),
             DUMP => {
-                let entries = flows.iter().flat_map(|mac| flow_entry(*mac, frames[mac]));
+                let counted = flows.counted.iter().flat_map(|mac| flow_entry(*mac, frames[mac]));
+                let entries = counted.chain(flows.other_tables.iter().flat_map(|table| idle_entry(*table)));
                 return Some((kind + 1, body[..8].iter().copied().chain(entries).collect()));
             }
-            // The match follows the fixed parts of both messages.
-            BUNDLE_ADD => match body[56..].strip_prefix(&MATCH).and_then(|rest| rest.first_chunk()) {
-                Some(&mac) => {
-                    flows.insert(mac);
-                    frames.insert(mac, 0);
-                }
-                None => flows.clear(),
-            },
+            BUNDLE_ADD if body[COMMAND] != ADD_FLOW => *flows = Flows::default(),
+            BUNDLE_ADD if body[TABLE] != 0 => _ = flows.other_tables.insert(body[TABLE]),
+            BUNDLE_ADD => {
+                let mac = destination(&body[FIELDS..]).expect("a flow in table 0 matches a destination");
+                flows.counted.insert(mac);
+                frames.insert(mac, 0);
+            }
             PACKET_OUT => {
                 let (actions, frame) = body[16..].split_at(short(&body[8..]));
                 *frames.entry(*frame.first_chunk()?).or_default() += count_outputs(actions);
@@ -106,12 +120,28 @@ impl TestBridge {
     }
 }
 
+/// A field has a header of four bytes, of which the last is the length of its value.
+fn destination(fields: &[u8]) -> Option<Mac> {
+    let mut all = successors(Some(fields), |rest| rest.get(4 + usize::from(*rest.get(3)?)..));
+    all.find_map(|field| field.strip_prefix(&DESTINATION)?.first_chunk().copied())
+}
+
 fn flow_entry(mac: Mac, packets: u64) -> [u8; 64] {
     let mut entry = [0; 64];
     entry[..2].copy_from_slice(&64_u16.to_be_bytes());
     entry[32..40].copy_from_slice(&packets.to_be_bytes());
-    entry[48..56].copy_from_slice(&MATCH);
+    entry[48..52].copy_from_slice(&[0, 1, 0, 14]);
+    entry[52..56].copy_from_slice(&DESTINATION);
     entry[56..62].copy_from_slice(&mac);
+    entry
+}
+
+/// A flow of this table that has counted nothing. Its match is left out.
+fn idle_entry(table: u8) -> [u8; 56] {
+    let mut entry = [0; 56];
+    entry[..2].copy_from_slice(&56_u16.to_be_bytes());
+    entry[2] = table;
+    entry[48..52].copy_from_slice(&[0, 1, 0, 4]);
     entry
 }
 

@@ -224,3 +224,21 @@ fn a_host_that_dies_with_the_leader_is_named_with_its_recorded_vms() {
     wait(&mut world, 15_000);
     assert_eq!(alarms(&world), ["Loss unreachable:host/p/c web"]);
 }
+
+/// The leader may change before its next look has recorded the host's absence.
+#[test]
+fn a_new_leader_knows_that_a_drained_host_was_empty() {
+    for (is_drained, expected) in [(true, &[][..]), (false, &["Loss unreachable:host/p/d"])] {
+        let mut world = site(1, "");
+        let report = Report { number: 1, last_vms: [(D, [].into())].into(), ..Report::default() };
+        world.operate("level 7");
+        world.commit(Operation::RecordHistory { epoch: world.state().epoch(), report: report.into() });
+        if is_drained {
+            world.operate("disable p/d");
+        }
+        world.set_alive(D, false);
+        world.elect();
+        wait(&mut world, 15_000);
+        assert_eq!(alarms(&world), expected);
+    }
+}

@@ -33,7 +33,7 @@ pub struct History {
     pub of_outages: VecDeque<Arc<Recorded>>,
     /// The recent observations about VMs, oldest first.
     pub of_vms: VecDeque<Arc<Recorded>>,
-    /// The VMs of each host that had any when a leader last saw it.
+    /// The VMs that each host had when a leader last saw it. A host that no leader has seen has no entry.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub last_vms: BTreeMap<HostId, Arc<[LastVm]>>,
 }
@@ -140,7 +140,7 @@ impl NetworkState {
         outages.retain(|outage| !report.ended.contains(&outage.fault));
         outages.extend(report.begun.iter().cloned());
         last_vms.extend(report.last_vms.clone());
-        last_vms.retain(|host, vms| !vms.is_empty() && self.hosts.contains_key(host));
+        last_vms.retain(|host, _| self.hosts.contains_key(host));
         for (list, new) in [(of_outages, &report.of_outages), (of_vms, &report.of_vms)] {
             for observation in new.iter().cloned() {
                 self.last_event = self.last_event.saturating_add(1);

@@ -25,7 +25,7 @@ pub struct HostRecord<'a> {
     vms: &'a [LastVm],
     /// Set while the host is sick, and for a while afterwards.
     pub sickness: Option<&'a SicknessRecord>,
-    /// Whether the host is away, and had no VMs when a leader last saw it.
+    /// Whether the host is away or in maintenance, and had no VMs when a leader last saw it.
     pub was_empty: bool,
     /// Whether no leader has reached the host since it was added.
     pub is_new: bool,
@@ -92,12 +92,16 @@ impl SicknessRecord {
 impl NetworkState {
     pub fn host_record(&self, host: HostId) -> HostRecord<'_> {
         let outages = self.history.outages.iter().filter(|outage| outage.fault.host() == Some(host));
+        let vms = self.history.last_vms.get(&host);
+        // A VM may have started since on a host in service, while no leader watched.
+        let is_evacuated = vms.is_some_and(|vms| vms.is_empty())
+            && self.hosts.get(&host).is_some_and(|host| host.is_in_maintenance());
         HostRecord {
             // A host that was silent and is then lost has two outages.
             outage: outages.max_by_key(|outage| !outage.vms.is_empty()).map(AsRef::as_ref),
-            vms: self.history.last_vms.get(&host).map_or(&[], AsRef::as_ref),
+            vms: vms.map_or(&[], AsRef::as_ref),
             sickness: self.sickness.get(&host),
-            was_empty: self.alarms.absences.empty_hosts.contains(&host),
+            was_empty: is_evacuated || self.alarms.absences.empty_hosts.contains(&host),
             is_new: self.unseen.hosts.contains(&host),
         }
     }

@@ -137,7 +137,7 @@ impl Historian {
                 continue;
             }
             let vms = to_record(running_ports(lane));
-            if state.history().last_vms.get(&lane.host).map_or(&[][..], AsRef::as_ref) != vms {
+            if state.history().last_vms.get(&lane.host).is_none_or(|recorded| **recorded != *vms) {
                 total += bytes(&vms);
                 report.last_vms.insert(lane.host, vms.into());
             }

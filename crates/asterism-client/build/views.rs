@@ -92,7 +92,7 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("gateway", "GatewayHost", &[]),
     ("host", "Host", &[Omitted("vm_count vm_interfaces tunnel_traffic")]),
     ("host", "Transport", &[Omitted("outside")]),
-    ("host", "BfdLoad", &[Named("BfdView"), Omitted("sentinel_interval_ms")]),
+    ("host", "BfdLoad", &[Named("BfdView"), Omitted("shared_interval_ms sentinel_interval_ms")]),
     ("host", "Office", &[Named("RoleView")]),
     ("host", "HostStatus", &[
         Omitted("has_never_answered"),
@@ -175,7 +175,7 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("traffic", "Rate", &[]),
     ("upgrade", "FinalizeUpgradeResponse", &[Named("FinalizedView")]),
     ("verification", "Verification", &[
-        Hidden("mark slowed_failover"),
+        Hidden("mark slowed_failover is_shared_failover_slow failover_remedy"),
         Omitted("measured"),
         Added { name: "is_well", kind: "bool", after: "mark", doc: "Nothing is worse than a note." },
     ]),

@@ -9,6 +9,7 @@ use super::{Check, Facts, Harm, Kind, Object, Place, Symptom, Vm, hosts, pools};
 
 pub(super) const CONNECTING: &str = "the leader is still connecting to it";
 pub(super) const SOON: &str = "check again in a moment";
+/// For an older controller, which sends no remedy.
 const SHARE: &str =
     "run `asterctl network update NETWORK --tunnels shared` for each; it costs 4 bytes of MTU";
 
@@ -22,7 +23,9 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
     let is_default = |problem: &v1::Problem| kind(problem) == Kind::GuestTags && problem.ports.is_empty();
     let mut found = Vec::from_iter(problems.iter().filter(|it| !is_default(it)).map(problem));
     found.extend(verification.slowed_failover.iter().map(|what| {
-        Symptom::new(Kind::SlowedFailover, Object::All(Check::Networks), Harm::None, what).remedy(SHARE)
+        let harm = if verification.is_shared_failover_slow { Harm::Risk } else { Harm::None };
+        Symptom::new(Kind::SlowedFailover, Object::All(Check::Networks), harm, what)
+            .remedy(verification.failover_remedy.as_deref().unwrap_or(SHARE))
     }));
     if problems.iter().any(is_untried) {
         let what = "unknown until the leader has tried to reach each host";

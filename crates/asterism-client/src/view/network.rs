@@ -121,24 +121,28 @@ impl NetworkView {
 
     fn failover_text(&self) -> Option<String> {
         let status = self.status.as_ref()?;
-        let about = |ms: u32| format!("about {:.1} s", f64::from(ms) / 1000.0);
-        let without = match status.failover_without_leader_ms {
-            same if same == status.failover_ms => "also".into(),
-            other => other.map_or_else(|| "none".into(), about),
-        };
-        let inside =
-            status.failover_inside_pools_ms.map(|ms| format!(" between pools, {} inside them", about(ms)));
-        Some(format!(
-            "{}{}; {without} without controllers",
-            about(status.failover_ms?),
-            inside.unwrap_or_default()
-        ))
+        failover_text(status.failover_ms, status.failover_without_leader_ms, status.failover_inside_pools_ms)
     }
 
     fn links_text(&self) -> String {
         let status = self.status.as_ref();
         status.map_or_else(String::new, |status| format!("{}/{}", status.links_up, status.links))
     }
+}
+
+/// `about 0.3 s; also without controllers`, from the times of [`v1::NetworkStatus`].
+pub(super) fn failover_text(
+    ms: Option<u32>,
+    without_leader_ms: Option<u32>,
+    inside_pools_ms: Option<u32>,
+) -> Option<String> {
+    let about = |ms: u32| format!("about {:.1} s", f64::from(ms) / 1000.0);
+    let without = match without_leader_ms {
+        same if same == ms => "also".into(),
+        other => other.map_or_else(|| "none".into(), about),
+    };
+    let inside = inside_pools_ms.map(|ms| format!(" between pools, {} inside them", about(ms)));
+    Some(format!("{}{}; {without} without controllers", about(ms?), inside.unwrap_or_default()))
 }
 
 impl NetworkAdoptionView {

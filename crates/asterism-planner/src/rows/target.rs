@@ -228,7 +228,7 @@ pub(crate) fn bfd_interval_ms(
     ends: [HostId; 2],
 ) -> u32 {
     // Where only sentinels are fast, they decide when bonds switch.
-    if load.interval(BfdClass::Sentinel) != load.normal_ms {
+    if load.relies_on_sentinels(network.id) {
         return load.interval(class);
     }
     gateway::bfd_interval(network.shape, topology, ends, load.interval(class))

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use asterism_model::{ObservedBridge, ObservedGuest, Qinq, observed::JoinedInterface};
-use asterism_planner::{Delays, Kill, Targets, drift, explain};
+use asterism_planner::{Delays, Kill, Targets, drift, explain, verify::SlowFailover};
 
 use super::{traffic::waits, *};
 
@@ -188,17 +188,62 @@ fn each_member_has_the_forecast_and_the_explanation_of_its_tunnels() {
     );
 }
 
+fn slow_failover(world: &World) -> Option<SlowFailover> {
+    slowed_failover(world.state(), Targets::of(world.state()).budget())
+}
+
 #[test]
 fn sharing_is_advised_where_it_ends_a_slow_failover() {
-    let advice = |world: &World| slowed_failover(world.state(), Targets::of(world.state()).budget());
     let mut world = world_with(&["a", "b", "c", "d"], "own");
-    assert_eq!(advice(&world), None);
-    world.operate("network unlike p resilience=dual encap=gre");
+    assert_eq!(slow_failover(&world), None);
+    world.operate("network fixed p resilience=dual vni=77");
     world.settle();
+    let SlowFailover { is_shared, text, remedy } = slow_failover(&world).unwrap();
+    assert!(!is_shared);
     expect!["own tunnels slow down failovers: BFD intervals are up to 1000 ms on p/a, p/b, p/c; a, b, c, d could share tunnels"]
-        .assert_eq(&advice(&world).unwrap());
+        .assert_eq(&text);
+    expect!["run `asterctl network update a --tunnels shared`, and likewise for the others; shared tunnels cost 4 bytes of MTU"].assert_eq(&remedy);
     world.operate("update a tunnels=shared");
     world.operate("update b tunnels=shared");
     world.settle();
-    assert_eq!(advice(&world), None);
+    assert_eq!(slow_failover(&world), None);
+}
+
+#[test]
+fn all_combinations_of_four_pools_fail_over_by_themselves_unless_the_budget_is_too_low() {
+    for datapath in ["system", "netdev"] {
+        let mut script = String::from("level 6\n");
+        for pool in 1..=4 {
+            let host = |host| format!("host p{pool}/h{host} 10.0.{pool}.{host} datapath={datapath}\n");
+            script.extend([format!("pool p{pool}\n"), host(1), host(2), host(3)]);
+        }
+        for bits in 1..16 {
+            let pools = (1..=4).filter(|pool| (bits >> (pool - 1)) & 1 == 1).map(|pool| format!("p{pool} "));
+            script +=
+                &format!("network n{bits} {}resilience=dual tunnels=shared\n", String::from_iter(pools));
+        }
+        let mut world = World::of(&(script + "network fixed p1 resilience=dual vni=77"));
+        world.elect();
+        world.settle();
+        let slowest_ms = |world: &World| {
+            let (state, targets) = (world.state(), Targets::of(world.state()));
+            let times = state.trunks().values().flat_map(|trunk| {
+                let uplink = |host: &HostId| Some([*host, *targets.uplinks(*host, trunk.id).first()?]);
+                let uplinks = Vec::from_iter(state.hosts().keys().filter_map(uplink));
+                uplinks.into_iter().map(|ends| targets.budget().noticed(trunk, ends).without_leader)
+            });
+            times.max().unwrap().as_millis()
+        };
+        assert_eq!(
+            (world.state().trunks().len(), slowest_ms(&world), slow_failover(&world)),
+            (15, 300, None)
+        );
+
+        world.operate("settings bfd=100");
+        let slow = slow_failover(&world).unwrap();
+        assert!(slow.is_shared && slowest_ms(&world) > 300, "{slow:?}");
+        let advised = slow.remedy.split_once("--bfd-budget ").unwrap().1.split_once('`').unwrap().0;
+        world.operate(&format!("settings bfd={advised}"));
+        assert_eq!((slowest_ms(&world), slow_failover(&world)), (300, None));
+    }
 }

@@ -17,6 +17,7 @@ use crate::{
     view::{
         index_of,
         network::{DeletedNetworkView, NetworkView},
+        sharing::TunnelSetView,
     },
 };
 
@@ -59,11 +60,16 @@ impl Verb {
 #[command(after_help = "\
 Examples:
   asterctl network list
+  asterctl network list --sets
   asterctl network list -o json | jq '.items[] | {name, vni, root}'")]
 pub struct List {
     /// List the deleted networks that `network restore` can bring back
     #[arg(long)]
     deleted: bool,
+
+    /// List the sets of shared tunnels, with their networks, centers and time of failover
+    #[arg(long, conflicts_with = "deleted")]
+    sets: bool,
 
     #[command(flatten)]
     read: ReadArgs,
@@ -77,6 +83,16 @@ impl List {
         if self.deleted {
             let deleted = Vec::from_iter(answer.deleted.into_iter().map(DeletedNetworkView::from));
             return output::data(&output::list(self.read.output.output, index_of(answer.mark), &deleted)?);
+        }
+        if self.sets {
+            let mut sets = TunnelSetView::of(&answer.networks);
+            for set in &mut sets {
+                let (consistency, network) =
+                    (self.read.consistency.to_proto(), set.networks.first().cloned());
+                let found = context.client.call(v1::GetTopologyRequest { consistency, network }).await?;
+                set.add_centers(&only(found.topologies)?);
+            }
+            return output::data(&output::list(self.read.output.output, index_of(answer.mark), &sets)?);
         }
         let networks: Vec<NetworkView> = answer.networks.into_iter().map(NetworkView::from).collect();
         output::data(&output::list(self.read.output.output, index_of(answer.mark), &networks)?)

@@ -43,6 +43,7 @@ fn hosts() -> Vec<HostView> {
         encryption_obstacle: String::new(),
         certificate: None,
         bfd: Some(v1::BfdLoad {
+            shared_interval_ms: None,
             sessions: 2,
             interval_ms: Some(100),
             sentinel_interval_ms: None,

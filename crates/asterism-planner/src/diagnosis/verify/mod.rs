@@ -41,7 +41,7 @@ use flapping::detection_time;
 pub use late_learning::late_learning_notes;
 pub use problem::{Place, Problem, Severity, Verification};
 pub use shared::{exposing_ports, guest_tags_note, is_detached};
-pub use slowed::slowed_failover;
+pub use slowed::{SlowFailover, faster_failover, slowed_failover};
 
 /// What the leader knows about the hosts at one moment.
 #[derive(Clone, Copy)]

@@ -28,7 +28,11 @@ use asterism_model::{HostId, NetworkId, NetworkState, PoolId, PrivateNetwork, Re
 use crate::{
     base::timing::{self, HealthTimeouts},
     evidence::Evidence,
-    layout::{budget::Noticed, links::Fabric, participants::Participants},
+    layout::{
+        budget::{BfdClass, Noticed},
+        links::Fabric,
+        participants::Participants,
+    },
     rows::target::Targets,
 };
 pub use change::{Loss, PathLosses, path_losses};
@@ -277,8 +281,7 @@ impl NetworkFailure<'_> {
     /// How long a host's new uplink takes to come up.
     fn bfd_start(&self, host: HostId, reach: &ActiveUplinks) -> Duration {
         let ends = reach.active.get(&host).into_iter().chain([&host]);
-        let interval =
-            |host: &HostId| self.targets.budget().host(*host).interval(self.network.detection.into());
+        let interval = |host: &HostId| self.targets.budget().host(*host).interval(BfdClass::of(self.network));
         timing::BFD_START.max(2 * Duration::from_millis(ends.map(interval).max().unwrap_or(0).into()))
     }
 

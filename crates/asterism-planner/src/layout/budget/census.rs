@@ -16,7 +16,7 @@ use crate::layout::{links::Fabric, participants::Participants};
 /// The tunnels of one host.
 #[derive(Clone, Copy)]
 pub(super) struct HostTunnels {
-    /// The tunnels by class. Sentinels are not chosen yet, and count as normal tunnels.
+    /// The tunnels by class. Sentinels are not chosen yet, and count like the other tunnels.
     pub sessions: Sessions,
     pub networks: u32,
 }
@@ -35,6 +35,7 @@ pub(super) fn count(members: &Participants<'_>) -> BTreeMap<HostId, HostTunnels>
 /// A number of tunnels for each class. It is signed, since a center's entry corrects what it got as a leaf.
 #[derive(Debug, Clone, Copy, Default)]
 struct CountByClass {
+    shared: i64,
     normal: i64,
     fast: i64,
     mesh: i64,
@@ -43,6 +44,7 @@ struct CountByClass {
 impl CountByClass {
     fn plus(self, other: Self) -> Self {
         Self {
+            shared: self.shared + other.shared,
             normal: self.normal + other.normal,
             fast: self.fast + other.fast,
             mesh: self.mesh + other.mesh,
@@ -52,6 +54,7 @@ impl CountByClass {
     fn add(&mut self, class: BfdClass, count: i64) {
         match class {
             BfdClass::Sentinel | BfdClass::Normal => self.normal += count,
+            BfdClass::Shared => self.shared += count,
             BfdClass::Fast => self.fast += count,
             BfdClass::Mesh => self.mesh += count,
         }
@@ -134,7 +137,7 @@ impl<'a> Census<'a> {
             }
             Wiring::Mesh => return self.count_mesh(network),
         }
-        let class = BfdClass::from(network.detection);
+        let class = BfdClass::of(network);
         if network.shape == Shape::OneStar {
             for (host, uplinks) in fabric.links() {
                 self.heads.entry(host).or_default().add(class, number(uplinks.len()));
@@ -199,8 +202,9 @@ impl<'a> Census<'a> {
             let all = as_leaf
                 .chain(self.heads.get(&host.id).copied())
                 .fold(CountByClass::default(), CountByClass::plus);
-            let [normal, fast, mesh] = [all.normal, all.fast, all.mesh].map(|it| it.try_into().unwrap_or(0));
-            let sessions = Sessions { sentinels: 0, normal, fast, mesh };
+            let [shared, normal, fast, mesh] =
+                [all.shared, all.normal, all.fast, all.mesh].map(|it| it.try_into().unwrap_or(0));
+            let sessions = Sessions { sentinels: 0, shared, normal, fast, mesh };
             let networks = groups().map(|leaves| leaves.networks).sum();
             (sessions.total() > 0).then_some((host.id, HostTunnels { sessions, networks }))
         };

@@ -3,15 +3,16 @@
 //!
 //! The interval depends on the number of the host's tunnels. It changes in coarse steps, so that rows change
 //! rarely. Meshes are slowed down first, since no failover waits for their BFD. Networks with fast detection
-//! follow, then all others. Both ends of a tunnel use the longer of their two intervals (RFC 5880 §6.8.3), so
-//! a host never sends more because of a peer.
+//! follow, then own tunnels, then shared ones. Both ends of a tunnel use the longer of their two intervals
+//! (RFC 5880 §6.8.3), so a host never sends more because of a peer.
 //!
 //! One tunnel between two hosts is their *sentinel*, and is slowed down last. When it fails, the leader
 //! concludes that the others have failed too (`reconciler/hosts/sentinels`).
 //!
-//! With more than a few networks only sentinels are fast. Otherwise BFD alone would overload a small host,
-//! and all tunnels would go down. A userspace switch serves all of its bridges each time that a packet wakes
-//! it, so its sentinels slow down too, and its budget shrinks.
+//! Shared tunnels are as fast as the budget allows, so that they fail over without a leader. Own tunnels can
+//! be far more numerous. With more than a few sets of tunnels on a host, they are slowed down even within the
+//! budget, and rely on the sentinels. A userspace switch serves all of its bridges each time that a packet
+//! wakes it, so its budget shrinks with each further set, and at last its sentinels slow down too.
 //!
 //! Tunnels on a link between pools that loses packets keep their intervals, and get a higher multiplier.
 
@@ -22,6 +23,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use asterism_model::{
     ClusterSettings, Datapath, Detection, HostId, NetworkId, PoolId, PoolLink, PrivateNetwork,
+    trunk::is_trunk,
 };
 
 use crate::{base::timing, layout::participants::Participants};
@@ -39,8 +41,9 @@ const SLOWEST_MS: u32 = 10_000;
 /// waits for their BFD, so a longer interval only delays the report of a failed tunnel.
 const SLOW_MESH_MS: u32 = 1000;
 
-/// The number of networks up to which all tunnels of a host are fast, and fail over without a leader. With
-/// fast BFD on all tunnels, 20 networks overload a small host (ADR 41). A greater budget raises this number.
+/// The number of sets of tunnels up to which a host's own tunnels are fast too, and fail over without a
+/// leader. With fast BFD on all tunnels, 20 networks overload a small host (ADR 41). A greater budget raises
+/// this number.
 const MAX_NETWORKS_ALL_FAST: u32 = 4;
 /// On a host with more than [`MAX_NETWORKS_ALL_FAST`] networks, each network adds this to the shortest
 /// intervals. Each BFD packet costs the switch more when it has more bridges. Lower values would load the
@@ -68,7 +71,9 @@ pub fn wanted_ms(detection: Detection) -> u32 {
 pub enum BfdClass {
     /// Sentinels: the tunnels with normal detection whose failure stands for that of others on their route.
     Sentinel,
-    /// The other tunnels of stars with normal detection.
+    /// The other shared tunnels of stars with normal detection.
+    Shared,
+    /// The other own tunnels of stars with normal detection.
     Normal,
     /// The tunnels of stars with fast detection.
     Fast,
@@ -76,14 +81,20 @@ pub enum BfdClass {
     Mesh,
 }
 
-const CLASSES: [BfdClass; 4] = [BfdClass::Sentinel, BfdClass::Normal, BfdClass::Fast, BfdClass::Mesh];
+const CLASSES: [BfdClass; 5] =
+    [BfdClass::Sentinel, BfdClass::Shared, BfdClass::Normal, BfdClass::Fast, BfdClass::Mesh];
 
-impl From<Detection> for BfdClass {
-    fn from(detection: Detection) -> Self {
-        match detection {
-            Detection::Normal => Self::Normal,
+impl BfdClass {
+    /// The class of a star's tunnels, apart from its sentinels. `owner` is a trunk, or has own tunnels.
+    pub fn of(owner: &PrivateNetwork) -> Self {
+        match owner.detection {
+            Detection::Normal => Self::with_normal_detection(owner.id),
             Detection::Fast => Self::Fast,
         }
+    }
+
+    pub(crate) fn with_normal_detection(owner: NetworkId) -> Self {
+        if is_trunk(owner) { Self::Shared } else { Self::Normal }
     }
 }
 
@@ -107,7 +118,9 @@ pub struct BfdLoad {
     pub budget: u32,
     /// Interval in milliseconds on sentinels.
     pub sentinel_ms: u32,
-    /// Interval in milliseconds on other tunnels with normal detection.
+    /// Interval in milliseconds on other shared tunnels with normal detection.
+    pub shared_ms: u32,
+    /// Interval in milliseconds on other own tunnels with normal detection.
     pub normal_ms: u32,
     /// Interval in milliseconds in networks with fast detection.
     pub fast_ms: u32,
@@ -119,6 +132,7 @@ pub struct BfdLoad {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Sessions {
     pub sentinels: u32,
+    pub shared: u32,
     pub normal: u32,
     pub fast: u32,
     pub mesh: u32,
@@ -126,7 +140,9 @@ pub struct Sessions {
 
 impl Sessions {
     pub fn total(self) -> u32 {
-        [self.sentinels, self.normal, self.fast, self.mesh].into_iter().fold(0, u32::saturating_add)
+        [self.sentinels, self.shared, self.normal, self.fast, self.mesh]
+            .into_iter()
+            .fold(0, u32::saturating_add)
     }
 }
 
@@ -170,12 +186,17 @@ impl BfdLoad {
 
     /// The shortest intervals that keep the host within its budget of packets per second.
     fn of(sessions: Sessions, budget: u32, shortest: MinIntervals) -> Self {
-        // Sentinels leave a third of the budget to the other tunnels.
-        let spared = first_step(|ms| rate(sessions.sentinels, ms) <= u64::from(budget) * 2 / 3);
+        // Sentinels and shared tunnels leave a third of the budget to the other tunnels.
+        let reserved = u64::from(budget) * 2 / 3;
+        let sentinel_ms = first_step(|ms| rate(sessions.sentinels, ms) <= reserved);
+        let shared_ms = first_step(|ms| {
+            ms >= sentinel_ms && rate(sessions.sentinels, sentinel_ms) + rate(sessions.shared, ms) <= reserved
+        });
         let load = |normal_ms: u32, fast_ms, mesh_ms: u32| Self {
             sessions,
             budget,
-            sentinel_ms: normal_ms.min(spared).max(shortest.sentinel_ms),
+            sentinel_ms: normal_ms.min(sentinel_ms).max(shortest.sentinel_ms),
+            shared_ms: normal_ms.min(shared_ms).max(shortest.sentinel_ms),
             normal_ms: normal_ms.max(shortest.other_ms),
             fast_ms,
             mesh_ms: if sessions.mesh == 0 { STEPS_MS[0] } else { mesh_ms.max(shortest.other_ms) },
@@ -191,9 +212,9 @@ impl BfdLoad {
 
     /// Raises all intervals to the limit of a host whose BFD had to be slowed.
     fn at_least(self, min_ms: u32) -> Self {
-        let [sentinel_ms, normal_ms, fast_ms, mesh_ms] =
+        let [sentinel_ms, shared_ms, normal_ms, fast_ms, mesh_ms] =
             CLASSES.map(|class| self.interval(class).max(min_ms));
-        Self { sentinel_ms, normal_ms, fast_ms, mesh_ms, ..self }
+        Self { sentinel_ms, shared_ms, normal_ms, fast_ms, mesh_ms, ..self }
     }
 
     /// The shortest interval of any tunnel, in milliseconds.
@@ -205,6 +226,7 @@ impl BfdLoad {
     pub fn sessions(self, class: BfdClass) -> u32 {
         match class {
             BfdClass::Sentinel => self.sessions.sentinels,
+            BfdClass::Shared => self.sessions.shared,
             BfdClass::Normal => self.sessions.normal,
             BfdClass::Fast => self.sessions.fast,
             BfdClass::Mesh => self.sessions.mesh,
@@ -215,10 +237,16 @@ impl BfdLoad {
     pub fn interval(self, class: BfdClass) -> u32 {
         match class {
             BfdClass::Sentinel => self.sentinel_ms,
+            BfdClass::Shared => self.shared_ms,
             BfdClass::Normal => self.normal_ms,
             BfdClass::Fast => self.fast_ms,
             BfdClass::Mesh => self.mesh_ms,
         }
+    }
+
+    /// Whether sentinels are faster than the other tunnels of a trunk or network with normal detection.
+    pub(crate) fn relies_on_sentinels(self, owner: NetworkId) -> bool {
+        self.sentinel_ms != self.interval(BfdClass::with_normal_detection(owner))
     }
 
     /// The most packets per second that the host sends. It sends fewer to peers with longer intervals.
@@ -244,7 +272,11 @@ fn rate(sessions: u32, interval_ms: u32) -> u64 {
 
 impl Budget {
     pub fn of(members: &Participants<'_>) -> Self {
-        let budget = members.state().settings().bfd_budget;
+        Self::with(members, members.state().settings().bfd_budget)
+    }
+
+    /// The loads that the hosts would have with this setting of packets per second.
+    pub fn with(members: &Participants<'_>, budget: u32) -> Self {
         let loads = |counted: &BTreeMap<HostId, HostTunnels>| -> BTreeMap<HostId, BfdLoad> {
             let load = |id, tunnels| {
                 let host = members.get(id)?;
@@ -257,14 +289,17 @@ impl Budget {
             members.all().take_while(|_| !multipliers.is_empty()).map(|it| (it.id, it.pool)).collect();
         let mut counted = census::count(members);
         let hosts = loads(&counted);
-        if hosts.values().all(|load| load.sessions.normal == 0 || load.normal_ms == STEPS_MS[0]) {
+        let is_fast =
+            |load: &BfdLoad, class| load.sessions(class) == 0 || load.interval(class) == STEPS_MS[0];
+        if hosts.values().all(|load| is_fast(load, BfdClass::Shared) && is_fast(load, BfdClass::Normal)) {
             return Self { hosts, sentinels: Sentinels::new(), multipliers, pools };
         }
         let sentinels = sentinels::choose(members);
-        for (host, ..) in &sentinels {
+        for (host, _, owner) in &sentinels {
             if let Some(HostTunnels { sessions, .. }) = counted.get_mut(host) {
                 sessions.sentinels += 1;
-                sessions.normal = sessions.normal.saturating_sub(1);
+                let others = if is_trunk(*owner) { &mut sessions.shared } else { &mut sessions.normal };
+                *others = others.saturating_sub(1);
             }
         }
         Self { hosts: loads(&counted), sentinels, multipliers, pools }
@@ -287,7 +322,7 @@ impl Budget {
 
     /// The class of a star's tunnel.
     pub fn class(&self, network: &PrivateNetwork, ends: [HostId; 2]) -> BfdClass {
-        if self.is_sentinel(network.id, ends) { BfdClass::Sentinel } else { network.detection.into() }
+        if self.is_sentinel(network.id, ends) { BfdClass::Sentinel } else { BfdClass::of(network) }
     }
 
     /// The longest time until both ends notice that a tunnel is down: both use the longer interval.
@@ -302,7 +337,7 @@ impl Budget {
         let class = self.class(network, ends);
         let without_leader = self.noticed_within(ends, class);
         let with_leader = match class {
-            BfdClass::Normal => {
+            BfdClass::Shared | BfdClass::Normal => {
                 without_leader.min(self.noticed_within(ends, BfdClass::Sentinel) + timing::SENTINEL_RELAY)
             }
             BfdClass::Sentinel | BfdClass::Fast | BfdClass::Mesh => without_leader,
@@ -324,8 +359,8 @@ impl Budget {
     /// The hosts and networks in which a tunnel got another interval, as a new or a former sentinel.
     pub fn changed_sentinels<'a>(&'a self, before: &'a Self) -> impl Iterator<Item = (HostId, NetworkId)> {
         let changed = self.sentinels.symmetric_difference(&before.sentinels);
-        let matters = |load: BfdLoad| load.sentinel_ms != load.normal_ms;
-        changed.map(|(host, _, network)| (*host, *network)).filter(move |(host, _)| matters(self.host(*host)))
+        let changed = changed.map(|(host, _, network)| (*host, *network));
+        changed.filter(|(host, network)| self.host(*host).relies_on_sentinels(*network))
     }
 }
 

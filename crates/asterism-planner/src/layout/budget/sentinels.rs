@@ -1,5 +1,5 @@
 //! Chooses the sentinels: of all tunnels that take the same route between two hosts, that of the oldest star
-//! network with normal detection. Trunks come first, so that they need no leader to fail over.
+//! network with normal detection. Trunks come first, since they are the last to be slowed down.
 
 use std::collections::BTreeSet;
 

@@ -10,7 +10,7 @@ use super::*;
 use crate::{layout::links::Fabric, rows::target::Targets, testing::state};
 
 fn load([sentinels, normal, fast, mesh]: [u32; 4], budget: u32) -> BfdLoad {
-    BfdLoad::of(Sessions { sentinels, normal, fast, mesh }, budget, MinIntervals::default())
+    BfdLoad::of(Sessions { sentinels, shared: 0, normal, fast, mesh }, budget, MinIntervals::default())
 }
 
 proptest! {
@@ -24,14 +24,17 @@ proptest! {
                 for port in bridge.ports.values() {
                     let count = match state.network_or_trunk(bridge.network).unwrap().detection {
                         _ if matches!(port.role, PortRole::Direct | PortRole::Probe) => &mut counted.mesh,
+                        Detection::Normal if is_trunk(bridge.network) => &mut counted.shared,
                         Detection::Normal => &mut counted.normal,
                         Detection::Fast => &mut counted.fast,
                     };
                     *count += u32::try_from(port.tunnels.len()).unwrap();
                 }
             }
-            let found = budget.host(*host).sessions;
-            let found = Sessions { sentinels: 0, normal: found.normal + found.sentinels, ..found };
+            let mut found = Sessions { sentinels: 0, ..budget.host(*host).sessions };
+            for (.., owner) in budget.sentinels.iter().filter(|(end, ..)| end == host) {
+                *if is_trunk(*owner) { &mut found.shared } else { &mut found.normal } += 1;
+            }
             prop_assert_eq!(found, counted, "{}", host);
         }
     }
@@ -144,4 +147,18 @@ fn a_switch_with_many_networks_has_one_fast_tunnel_to_each_peer() {
     assert_eq!(steps("system", 4000, 100), (3, 100, 3000));
     assert_eq!(steps("system", 100_000, 100), (0, 100, 100));
     assert_eq!(steps("system", 100, 100), (3, 100, 5000));
+}
+
+#[test]
+fn shared_tunnels_are_slowed_down_after_own_ones_and_before_sentinels() {
+    let steps = |sentinels, shared, normal| {
+        let sessions = Sessions { sentinels, shared, normal, ..Sessions::default() };
+        let load = BfdLoad::of(sessions, 4000, MinIntervals::default());
+        assert!(load.packets_per_second() <= 4000);
+        [load.sentinel_ms, load.shared_ms, load.normal_ms]
+    };
+    assert_eq!(steps(0, 400, 0), [100, 100, 100]);
+    assert_eq!(steps(63, 200, 1000), [100, 100, 1000]);
+    assert_eq!(steps(63, 400, 0), [100, 150, 150]);
+    assert_eq!(steps(63, 400, 1000), [100, 200, 1000]);
 }

@@ -81,11 +81,13 @@ impl Reader {
             harm::assess(state, leading.for_verification(&self.timeouts, self.clock.heard()), found.problems);
         let count =
             |severity| live::count(problems.iter().filter(|it| it.problem.severity == severity).count());
-        let slowed = only.is_none().then(|| verify::slowed_failover(state, &leading.budget));
+        let slowed = only.is_none().then(|| verify::slowed_failover(state, &leading.budget)).flatten();
         let names = Directory::of(leading.vms.last_pools.values().map(AsRef::as_ref));
         v1::Verification {
             mark: Some(self.mark(view)),
-            slowed_failover: slowed.flatten(),
+            is_shared_failover_slow: slowed.as_ref().is_some_and(|it| it.is_shared),
+            failover_remedy: slowed.as_ref().map(|it| it.remedy.clone()),
+            slowed_failover: slowed.map(|it| it.text),
             broken: count(Severity::Broken),
             degraded: count(Severity::Degraded),
             coming_up: count(Severity::ComingUp),

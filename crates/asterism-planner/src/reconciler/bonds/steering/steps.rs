@@ -27,7 +27,10 @@ use crate::{
         Member, View,
         detour::{Detour, WayBack, detour},
     },
-    layout::{budget::Budget, links::Fabric},
+    layout::{
+        budget::{BfdClass, Budget},
+        links::Fabric,
+    },
     reconciler::{
         base::Wait,
         bonds::orders::BondOrder,
@@ -255,7 +258,9 @@ impl SteeringInput<'_> {
     }
 
     fn interval(&self, host: HostId, peer: HostId) -> Duration {
-        Duration::from_millis(self.budget.host(host).normal_ms.max(self.budget.host(peer).normal_ms).into())
+        let [one, other] = [host, peer]
+            .map(|end| self.budget.host(end).interval(BfdClass::with_normal_detection(self.network)));
+        Duration::from_millis(one.max(other).into())
     }
 
     /// Whether the tunnel to an uplink of the host is up.

@@ -6,10 +6,7 @@ use std::{
 };
 
 use asterism_model::{Listing, NetworkState, Operation, PrivateNetwork};
-use asterism_planner::{Budget, Plan, links::Fabric, participants::Participants};
-
-const REMEDY: &str = "networks with equal pools and settings fail over like one after `asterctl network update NAME \
-    --tunnels shared`; or raise `asterctl settings --bfd-budget`";
+use asterism_planner::{Budget, Plan, links::Fabric, participants::Participants, verify::faster_failover};
 
 /// `plan` plans `next`, in which new networks have no tunnels yet.
 pub(super) fn warning(
@@ -42,7 +39,8 @@ pub(super) fn warning(
     let names: Listing<_> = networks.map(|network| &network.name).collect();
     Some(format!(
         "this change slows the failover of {names}: without a controller, hosts notice a dead center after up to \
-        {new} ms instead of {old} ms; {REMEDY}"
+        {new} ms instead of {old} ms; afterwards, {}",
+        faster_failover(&next, &slowed.into_keys().collect())
     ))
 }
 

@@ -210,14 +210,15 @@ fn move_findings(state: &NetworkState, star: &Star) -> Vec<v1::Finding> {
 
 /// How fast the hosts detect a dead tunnel, and which hosts the BFD budget slows down.
 fn bfd_finding(state: &NetworkState, explained: &Explanation<'_>) -> v1::Finding {
-    let detection = explained.network.detection;
+    let owner = state.tunnel_owner(explained.network.id).unwrap_or(explained.network);
+    let detection = owner.detection;
     let (class, wanted, purpose) = if mesh::is_mesh(state, explained.network) {
         (BfdClass::Mesh, budget::wanted_ms(Detection::Normal), "monitoring only".to_owned())
     } else {
-        (detection.into(), budget::wanted_ms(detection), format!("{detection} detection"))
+        (BfdClass::of(owner), budget::wanted_ms(detection), format!("{detection} detection"))
     };
     let candidates = explained.pools.iter().flat_map(|pool| &pool.candidates);
-    let sentinels = (class == BfdClass::Normal).then_some(BfdClass::Sentinel);
+    let sentinels = matches!(class, BfdClass::Shared | BfdClass::Normal).then_some(BfdClass::Sentinel);
     let is_slow = |bfd: &BfdLoad| {
         sentinels
             .into_iter()

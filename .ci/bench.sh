@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 sections=(planner vms cost waits failures moves xcp-ng migrations kernel-failover scale networks kernel pools mesh gateway
-    web firewall paths fleet sites-controllers sites-pools shared-{100,250,traffic,addresses,storms,conversions,kernel})
+    web firewall paths fleet sites-controllers sites-pools shared-{100,250,sets,traffic,addresses,storms,conversions,kernel})
 out=target/bench
 
 main() {
@@ -46,6 +46,7 @@ measure() {
         kernel) .ci/setup.sh mmdebstrap genext2fs >&2 && print_rows on_kernel {1,20,100}:{ovn,stars,mesh} ;;
         shared-100) .ci/setup.sh ovn-central ovn-host >&2 && print_rows in_laboratory 100:{ovn,stars,shared} ;;
         shared-250) .ci/setup.sh ovn-central ovn-host >&2 && print_rows in_laboratory 250:{ovn,shared} ;;
+        shared-sets) .ci/setup.sh ovn-central ovn-host >&2 && measure_sets ;;
         shared-kernel) .ci/setup.sh mmdebstrap genext2fs >&2 && print_rows on_kernel {1,100}:{ovn,shared} ;;
         shared-traffic) measure_sharing traffic 60 ;;
         shared-conversions) measure_sharing conversions 3 ;;
@@ -132,6 +133,14 @@ measure_firewalls() {
     local system
     for system in ovn asterism; do
         PATH=$ASTERISM_BIN_DIR:$PATH chaos-tests/lab/firewall.sh $system "${ROUNDS:-5}" || return
+    done
+}
+
+measure_sets() {
+    find_programs && chaos-tests/lab/tunnel-sets.sh || return
+    local system
+    for system in ovn asterism; do
+        PATH=$ASTERISM_BIN_DIR:$PATH chaos-tests/lab/tunnel-sets.sh $system || return
     done
 }
 

@@ -1,9 +1,11 @@
 # shellcheck shell=bash
-# For benchmarks: four laboratory hosts under Asterism or under Debian's OVN. They end with the script.
+# For benchmarks: laboratory hosts, by default four, under Asterism or under Debian's OVN. They end with the script.
 
 hosts=(1 2 3 4)
-# A script for Asterism may divide the hosts into two pools.
+# A script may have more hosts, and divide them into pools of one size.
 pools=1
+# Further options of `asterism-lab up`.
+lab_options=()
 
 # start_system ovn|OTHER: sets `work` to a temporary directory.
 start_system() {
@@ -17,15 +19,40 @@ lab() {
     asterism-lab --lab "many$$" "$@"
 }
 
+# host_name NUMBER: prints it as `pool/host`.
+host_name() {
+    local size=$((${#hosts[@]} / pools))
+    echo "p$((($1 - 1) / size + 1))/h$((($1 - 1) % size + 1))"
+}
+
 vsctl() {
-    lab exec "p1/h$1" -- ovs-vsctl "${@:2}"
+    lab exec "$(host_name "$1")" -- ovs-vsctl "${@:2}"
+}
+
+# The switches and OVN's agents among the descendants of a process.
+switches() {
+    local child
+    for child in $(pgrep --parent "$1"); do
+        grep -qxE 'ovs-vswitchd|ovn-controller' "/proc/$child/comm" 2>/dev/null && echo "/proc/$child"
+        switches "$child"
+    done
+}
+
+# Prints the share of one core that they use in ten seconds, in percent.
+idle_percent() {
+    local processes before
+    mapfile -t processes < <(switches $$)
+    ticks() { awk '{ sum += $14 + $15 } END { print sum }' "${processes[@]/%//stat}"; }
+    before=$(ticks)
+    sleep 10
+    echo $((($(ticks) - before) * 10 / $(getconf CLK_TCK)))
 }
 
 start_laboratory() {
     local size=$((${#hosts[@]} / pools))
     local controllers=3 ready=(ctl -- host show "p$pools/h$size")
-    [ "$1" != ovn ] || controllers=0 ready=(exec p1/h4 -- ovs-vsctl show)
-    lab up --pools $pools --hosts $size --controllers $controllers >"$work/lab.log" 2>&1 &
+    [ "$1" != ovn ] || controllers=0 ready=(exec "p$pools/h$size" -- ovs-vsctl show)
+    lab up --pools $pools --hosts $size --controllers $controllers "${lab_options[@]}" >"$work/lab.log" 2>&1 &
     for _ in {1..60}; do
         ! lab "${ready[@]}" >/dev/null 2>&1 || return 0
         sleep 1
@@ -48,9 +75,9 @@ start_ovn() {
     ovn-northd -vconsole:off &
     for host in "${hosts[@]}"; do
         vsctl "$host" set Open_vSwitch . "external_ids:ovn-remote=unix:$work/ovnsb_db.sock" \
-            external_ids:ovn-encap-type=geneve "external_ids:ovn-encap-ip=10.20.1.$host" \
+            external_ids:ovn-encap-type=geneve "external_ids:ovn-encap-ip=10.20.$(host_name "$host" | tr -d ph | tr / .)" \
             external_ids:ovn-bridge-datapath-type=netdev
-        lab exec "p1/h$host" -- env "OVN_RUNDIR=$work" ovn-controller -vconsole:off 2>/dev/null &
+        lab exec "$(host_name "$host")" -- env "OVN_RUNDIR=$work" ovn-controller -vconsole:off 2>/dev/null &
     done
     sleep 3
 }

@@ -89,22 +89,10 @@ probe() {
         sed -E 's/.* ([0-9]+) sent, ([0-9]+) lost, longest gap ([0-9]+) ms.*/\2\/\1 \3/'
 }
 
-# The switches and OVN's agents among the descendants of a process.
-switches() {
-    local child
-    for child in $(pgrep --parent "$1"); do
-        grep -qxE 'ovs-vswitchd|ovn-controller' "/proc/$child/comm" 2>/dev/null && echo "/proc/$child"
-        switches "$child"
-    done
-}
-
 measure() {
-    local processes before after memory rest adding death node
+    local processes idle memory rest adding death node
     mapfile -t processes < <(switches $$)
-    ticks() { awk '{ sum += $14 + $15 } END { print sum }' "${processes[@]/%//stat}"; }
-    before=$(ticks)
-    sleep 10
-    after=$(ticks)
+    idle=$(idle_percent)
     memory=$(awk '/^VmRSS/ { sum += $2 } END { print int(sum / 1024) }' "${processes[@]/%//status}")
     rest=$(probe 3)
     { sleep 1; add_network; } &
@@ -116,7 +104,7 @@ measure() {
     { sleep 1; lab kill p1/h1 >/dev/null; } &
     death=$(probe 12)
     # shellcheck disable=SC2059
-    printf "$row" "$kind" "$count" "$1" $(((after - before) * 10 / $(getconf CLK_TCK))) "$memory" "${rest% *}" \
+    printf "$row" "$kind" "$count" "$1" "$idle" "$memory" "${rest% *}" \
         "${adding% *}" "${death#* }"
 }
 

@@ -73,17 +73,23 @@ fn basic_the_printed_ovs_vsctl_commands_attach_a_device() {
         lab.create_network("blue", &[1], &["--wait", "verified"])?;
         let host = lab.host(HostName::new(1, 1))?;
         let commands = lab.asterctl_ok(&["network", "show", "blue", "-o", "ovs-vsctl"])?;
+        let attach = |port, vm, mac| {
+            let script = format!("exec 2>&1\n{commands}");
+            stage::shell(host, &script).env("PORT", port).env("VM", vm).env("MAC", mac).run("attaching")
+        };
+        assert!(attach("mistyped", "web", MAC).is_err());
+        assert!(!stage::shell(host, "ovs-vsctl list-ports ast1").run("listing ports")?.contains("mistyped"));
         // The second port has a name as in Proxmox VE, which writes no ids.
-        for (port, vm, mac) in [("web0", "my web", MAC), ("tap100i0", "", "")] {
+        for (port, vm, mac) in [("web0", r#"my "w\b""#, MAC), ("tap100i0", "", "")] {
             let device = format!("link add {port} type veth peer name in-{port}\nlink set in-{port} up\n");
             host.netns().ip("creating a device", device)?;
-            stage::shell(host, &commands).env("PORT", port).env("VM", vm).env("MAC", mac).run("attaching")?;
+            assert_eq!(attach(port, vm, mac)?.contains("warning: MAC is not set"), mac.is_empty());
         }
         wait_for_output(
             &lab,
             &format!("trace {MAC} 100"),
             0,
-            &format!("my web      p1/h1  web0      {MAC}  up    1450"),
+            &format!(r#"my "w\b"    p1/h1  web0      {MAC}  up    1450"#),
         )
         .map(drop)
     });

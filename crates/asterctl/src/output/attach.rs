@@ -35,9 +35,11 @@ pub fn ovs_vsctl(network: &NetworkView) -> Result<String> {
     let (bridge, mtu) = (bridge(network)?, network.mtu);
     Ok(format!(
         r#"# Run on the VM's host. PORT is the VM's device; VM and MAC identify it in `asterctl vm`.
-ovs-vsctl --may-exist add-port {bridge} "${{PORT:?}}" -- set Interface "$PORT" mtu_request={mtu} \
-    "external_ids:vm-id=\"$VM\"" "external_ids:attached-mac=\"$MAC\"" &&
-    ip link set "$PORT" up
+[ -n "$MAC" ] || echo "warning: MAC is not set, so a firewall in mode enforce will cut this VM off" >&2
+ip link show dev "${{PORT:?}}" >/dev/null &&
+    ovs-vsctl --may-exist add-port {bridge} "$PORT" -- set Interface "$PORT" mtu_request={mtu} \
+        "external_ids:vm-id=\"$(printf %s "$VM" | sed 's/["\\]/\\&/g')\"" "external_ids:attached-mac=\"$MAC\"" &&
+    ip link set dev "$PORT" up
 "#
     ))
 }

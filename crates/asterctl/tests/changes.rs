@@ -278,3 +278,46 @@ test!(a_stage_that_can_never_be_reached_ends_the_wait_with_the_reason, |setup| {
         "{message}"
     );
 });
+
+test!(a_preview_warns_if_no_host_can_encrypt, |setup| {
+    setup.add_pool("p1", &["a", "b"]);
+    setup.ok("network create plain --pool p1:storage --mtu 1400");
+    for words in ["create secret --pool p1:storage --encrypted", "update plain --encrypted on"] {
+        let preview = setup.exits(10, &format!("network {words} --dry-run"));
+        assert!(preview.contains("no host can encrypt it, so it will reach none of p1/a, p1/b"), "{preview}");
+    }
+});
+
+test!(a_host_that_returns_is_warned_of_with_its_vms, |setup| {
+    setup.add_pool("p1", &["a"]);
+    setup.add_pool("p2", &["b"]);
+    setup.ok("network create blue --pool p1:storage --pool p2:storage");
+    setup.attach(1, "ast1", "db").await;
+    for (remove, undo) in [
+        ("host remove p2/b", "host undrain p2/b"),
+        ("network update blue --remove-pool p2", "network update blue --pool p2:storage"),
+    ] {
+        setup.ok(&format!("{remove} --yes"));
+        let text = setup.ok(undo);
+        assert!(text.contains("warning: network/blue: VMs get this network back: db on p2/b"), "{text}");
+    }
+});
+
+test!(a_rename_is_previewed_and_refuses_what_it_cannot_do, |setup| {
+    setup.add_pool("p1", &["a", "b"]);
+    setup.ok("pool add p2");
+    for (code, words, part) in [
+        (10, "host rename p1/a kvm1 --dry-run", "~ host/p1/kvm1\n    name: p1/a -> p1/kvm1\n"),
+        (10, "pool rename p1 paris --dry-run", "~ pool/paris\n    name: p1 -> paris\n"),
+        (3, "host rename p1/a b", "`p1/b` is taken"),
+        (2, "host rename p1/a p2/a", "stays in its pool"),
+        (3, "pool rename p1 p2", "`p2` is taken"),
+        (0, "host rename p1/a a", "nothing changed"),
+        (3, "host add p1/kvm1 --ovsdb $OVSDB1 --transport storage=10.20.1.1", "`asterctl host rename`"),
+        (0, "host rename p1/a kvm1", "renamed to p1/kvm1"),
+        (0, "events", "host p1/a renamed to p1/kvm1"),
+    ] {
+        let text = setup.exits(code, words);
+        assert!(text.contains(part), "{words}: {text}");
+    }
+});

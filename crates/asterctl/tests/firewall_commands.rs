@@ -173,6 +173,7 @@ test!(doubtful_rules_are_named_and_an_export_undoes_all, |setup| {
         $ firewall allow blue vrrp --to ip:10.0.0.0/8 --wait committed
         network blue: rule vrrp is `allow from any to ip:10.0.0.0/8 any` (committed, revision [..])
         ! warning: `vrrp` is the rule's name, and without a PORT it matches all traffic; expected `vrrp vrrp` or `vrrp any`
+        ! warning: network/blue: once the rules are enforced, connections become allowed by rule vrrp (00:00:5e:00:01:07, db1, web1 -> 00:00:5e:00:01:07, db1, web1 any): db1, web1
         $ firewall deny blue ban --from 10.0.0.3 --to ip:10.0.0.1 gre --wait committed
         network blue: rule ban is `deny from 10.0.0.3 to ip:10.0.0.1 gre` (committed, revision [..])
         ! warning: network/blue: an earlier rule takes traffic from ban (behind vrrp); the first match counts, and `--before` moves a rule
@@ -197,4 +198,50 @@ test!(doubtful_rules_are_named_and_an_export_undoes_all, |setup| {
     setup.ok("apply -f $DIR/before.yaml --yes --wait committed");
     assert!(setup.exits(4, "firewall show blue").contains("has no firewall"));
     assert!(setup.ok("export").contains("tunnels: own"));
+});
+
+test!(each_kind_of_change_warns_of_what_it_opens_without_saying_so, |setup| {
+    network(&mut setup).await;
+    change(&setup, "set blue --mode enforce");
+    until_members_are_known(&mut setup).await;
+    let spelled_out = change(&setup, "allow blue sql --from vm:web1 --to vm:db1 tcp/5432");
+    assert!(!spelled_out.contains("warning"), "{spelled_out}");
+    assert!(change(&setup, "allow blue out --to 0.0.0.0/0").contains("write `outside`"));
+    let opened =
+        "warning: network/blue: connections become allowed by rule out (web1 -> db1 any but tcp/5432";
+    let assert_warns = |text: String| assert!(text.contains(opened), "{text}");
+    assert_warns(change(&setup, "addresses blue vm:db1 192.168.7.2 --yes"));
+
+    let (export, backup) = (setup.path("open.yaml"), setup.path("open.snapshot"));
+    fs::write(&export, setup.ok("export")).unwrap();
+    setup.ok(&format!("backup save {}", backup.display()));
+    for undo in [
+        format!("apply -f {} --wait committed -o json", export.display()),
+        format!("backup restore {}", backup.display()),
+    ] {
+        change(&setup, "addresses blue vm:db1 --remove --yes");
+        assert_warns(setup.ok(&format!("{undo} --yes")));
+    }
+
+    change(&setup, "allow blue out --to outside --yes");
+    change(&setup, "addresses blue vm:db1 --remove --yes");
+    let pinned = change(&setup, "addresses blue vm:db1 192.168.7.2 --yes");
+    assert!(!pinned.contains("become allowed"), "{pinned}");
+    assert!(change(&setup, "set blue --limits on").contains("`ovs-ctl restart`"));
+});
+
+test!(a_file_beyond_a_limit_is_refused_at_the_first_entry_too_many, |setup| {
+    let rule =
+        |number| format!("    - {{name: r{number}, action: allow, from: any, to: any, ports: [any]}}\n");
+    let host = |number| format!("- name: p1/h{number}\n");
+    let firewall = "networks:\n- name: n\n  pools: {}\n  firewall:\n    rules:\n";
+    // A reader that went on would stop at the last line instead.
+    for (text, limit) in [
+        (firewall.to_owned() + &String::from_iter((0..2100).map(rule)), "`rules`; the limit is 2000"),
+        ("hosts:\n".to_owned() + &String::from_iter((0..4200).map(host)), "`hosts`; the limit is 4096"),
+    ] {
+        fs::write(setup.path("large.yaml"), text + "\t]").unwrap();
+        let refusal = setup.exits(3, &format!("apply -f {}", setup.path("large.yaml").display()));
+        assert!(refusal.contains("large.yaml:") && refusal.contains(limit), "{refusal}");
+    }
 });

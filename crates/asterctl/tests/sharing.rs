@@ -146,3 +146,57 @@ test!(a_network_that_slows_the_failover_of_others_is_told_to_share, |setup| {
         assert_has(&created, part);
     }
 });
+
+/// The arguments of the first `asterctl` command that a text has after this word.
+fn advised<'a>(text: &'a str, word: &str) -> &'a str {
+    let (_, rest) = text.split_once(word).and_then(|(_, rest)| rest.split_once("`asterctl ")).expect(text);
+    rest.split_once('`').unwrap().0
+}
+
+test!(each_printed_remedy_ends_its_slow_failover, |setup| {
+    setup.add_pool("p1", &["a", "b", "c"]);
+    let doctor = |setup: &Setup| String::from_utf8(setup.run("doctor").stdout).unwrap();
+    for number in 1..=5 {
+        setup.ok(&format!("network create n{number} --pool p1:storage"));
+    }
+    for _ in 0..2 {
+        let words = advised(&doctor(&setup), "own tunnels slow down").to_owned();
+        assert_has(&setup.ok(&words), "updated");
+        assert_has(&setup.ok(&words), "nothing changed");
+    }
+    assert!(!doctor(&setup).contains("slow"), "{}", doctor(&setup));
+
+    for options in ["p1:storage,prefer=a", "p1:storage,prefer=b", "p1:storage,prefer=c"] {
+        for encapsulation in ["vxlan", "gre"] {
+            let name = format!("{encapsulation}-{}", &options[options.len() - 1..]);
+            setup.ok(&format!(
+                "network create {name} --pool {options} --encapsulation {encapsulation} --tunnels shared"
+            ));
+        }
+    }
+    assert!(!doctor(&setup).contains("slower than promised"), "{}", doctor(&setup));
+    setup.ok("settings --bfd-budget 100");
+    let text = doctor(&setup);
+    assert!(
+        text.lines().any(|it| it.starts_with("warning") && it.contains("slower than promised")),
+        "{text}"
+    );
+    setup.ok(advised(&text, "slower than promised"));
+    assert!(!doctor(&setup).contains("slower than promised"), "{}", doctor(&setup));
+});
+
+test!(the_sets_are_listed_with_their_members_and_centers, |setup| {
+    setup.add_pool("p1", &["a"]);
+    setup.add_pool("p2", &["b"]);
+    create(&setup, &["blue", "red"]);
+    setup.ok("network create wide --pool p1:storage --pool p2:storage --prefer-pool p2 --tunnels shared");
+    setup.ok("network create own --pool p1:storage");
+    let sets = document(&setup, "network list --sets")["items"].clone();
+    let parts =
+        |set: &Value| json!([set["networks"], set["root"], set["centers"], set["failover_ms"].is_u64()]);
+    assert_eq!(
+        Value::from_iter(sets.as_array().unwrap().iter().map(parts)),
+        json!([[["blue", "red"], "p1/a", ["p1/a"], false], [["wide"], "p2/b", ["p1/a", "p2/b"], true]])
+    );
+    assert_has(&setup.ok("network list --sets"), "blue, red");
+});

@@ -251,6 +251,7 @@ fn classify(refusal: &Refusal) -> (Code, &'static str) {
         Refusal::TransportNotOnHost { .. } => (Code::FailedPrecondition, "transports"),
         Refusal::HostLeaving { .. }
         | Refusal::HostOfXapi { .. }
+        | Refusal::HostNamedByXapi { .. }
         | Refusal::HostListed { .. }
         | Refusal::HostOutOfService { .. }
         | Refusal::HostPreferred { .. }

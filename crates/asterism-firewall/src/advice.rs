@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
     Listing,
-    firewall::{Action, End, Firewall, Policy, Prefix, Rule, Selector},
+    firewall::{Action, End, Firewall, Mac, Policy, Prefix, Rule, Selector},
 };
 
-/// The warnings about a firewall, without those that an earlier policy had too.
-pub fn advice(firewall: &Firewall, earlier: Option<&Policy>) -> Vec<String> {
+/// The warnings about a firewall, without those that an earlier policy had too. `has_outside` says whether
+/// a gateway or a router leads to other machines.
+pub fn advice(firewall: &Firewall, earlier: Option<&Policy>, has_outside: bool) -> Vec<String> {
     let (policy, mut warnings) = (&**firewall.policy(), Vec::new());
     // Most changes append a rule. Those before it need no second look.
     let same = earlier.filter(|earlier| earlier.groups == policy.groups).map_or(0, |earlier| {
@@ -25,19 +26,30 @@ pub fn advice(firewall: &Firewall, earlier: Option<&Policy>) -> Vec<String> {
 
     let known = BTreeSet::from_iter(earlier.into_iter().flat_map(prefixes));
     let new =
-        BTreeSet::from_iter(prefixes(policy).filter(|used| !known.contains(used)).map(|(_, prefix)| prefix));
-    if let Some(first) = new.first() {
-        let missed = firewall
-            .members
-            .iter()
-            .filter(|(mac, _)| !firewall.is_router(**mac) && firewall.addresses_of(**mac).is_empty());
+        prefixes(policy).filter(|used| !known.contains(used)).map(|((action, _), prefix)| (action, prefix));
+    let (whole, narrow): (BTreeSet<_>, BTreeSet<_>) = new.partition(|(_, prefix)| prefix.length() == 0);
+    if let Some((_, prefix)) = whole.first() {
+        warnings.push(format!(
+            "{prefix} matches each VM that has `addresses`, and no other VM; for all behind the gateway write \
+            `outside`, and for all machines `any`"
+        ));
+    }
+    // Beside a gateway, an `allow` for a prefix is meant for the machines there.
+    for action in [Action::Deny].into_iter().chain((!has_outside).then_some(Action::Allow)) {
+        let prefixes = Listing::from_iter(narrow.iter().filter(|(its, _)| *its == action).map(|(_, it)| it));
+        let Some(first) = prefixes.shown.first() else { continue };
+        let is_missed = |mac: Mac| !firewall.is_router(mac) && firewall.addresses_of(mac).is_empty();
+        let missed = firewall.members.iter().filter(|(mac, _)| is_missed(**mac));
         let missed = Listing::from_iter(BTreeSet::from_iter(missed.map(|(_, member)| member.label())));
-        if !missed.is_empty() {
-            warnings.push(format!(
-                "{} can't match VMs without `addresses` ({missed}); to match any packet by its address, write ip:{first}",
-                Listing::from_iter(&new)
-            ));
-        }
+        // A VM chooses its own address, so `ip:` in an `allow` would admit each of them.
+        let remedy = match action {
+            Action::Deny => format!("to match any packet by its address, write ip:{first}"),
+            Action::Allow => "name them with vm: or tag:".into(),
+        };
+        warnings.extend(
+            (!missed.is_empty())
+                .then(|| format!("{prefixes} can't match VMs without `addresses` ({missed}); {remedy}")),
+        );
     }
     warnings
 }

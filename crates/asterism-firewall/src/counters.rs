@@ -62,6 +62,8 @@ pub struct Dropped {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Refused {
     pub attempt: Attempt,
+    /// Whether the switch has refused the answer to this attempt, and not the attempt itself.
+    pub is_answer: bool,
     /// Since the first attempt.
     pub age_s: u32,
     /// At least so many: the switch may not count those that made the record.
@@ -132,11 +134,17 @@ fn refused(flow: &FlowStats) -> Refused {
         Some(number) => Traffic::Protocol(number as u8),
         None => Traffic::Other,
     };
-    let traffic = port(Field::TcpDst).map(Traffic::Tcp).or(port(Field::UdpDst).map(Traffic::Udp));
-    let attempt = Attempt {
-        from: end(Field::EthSrc, Field::Ipv4Src, Field::Ipv6Src),
-        to: end(Field::EthDst, Field::Ipv4Dst, Field::Ipv6Dst),
-        traffic: traffic.unwrap_or(protocol),
-    };
-    Refused { attempt, age_s: flow.age_s, packets: flow.packets.max(1) }
+    let service = |tcp, udp| port(tcp).map(Traffic::Tcp).or(port(udp).map(Traffic::Udp));
+    let (from, to) = (
+        end(Field::EthSrc, Field::Ipv4Src, Field::Ipv6Src),
+        end(Field::EthDst, Field::Ipv4Dst, Field::Ipv6Dst),
+    );
+    let answered =
+        service(Field::TcpSrc, Field::UdpSrc).map(|traffic| Attempt { from: to, to: from, traffic });
+    let attempt = answered.unwrap_or(Attempt {
+        from,
+        to,
+        traffic: service(Field::TcpDst, Field::UdpDst).unwrap_or(protocol),
+    });
+    Refused { attempt, is_answer: answered.is_some(), age_s: flow.age_s, packets: flow.packets.max(1) }
 }

@@ -4,12 +4,12 @@ use std::{fmt, net::IpAddr};
 
 use asterism_model::{
     Name,
-    firewall::{Action, Mac, Service},
+    firewall::{Action, Mac, Prefix, Rule, Service},
 };
 
 use crate::{
     Policy,
-    policy::Station,
+    policy::{Groups, Station},
     table::packet::{BRIDGES, FAMILIES, Family, VRRP},
 };
 
@@ -49,7 +49,7 @@ pub struct Verdict {
     pub is_partial: bool,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reason {
     Rule(Name),
     Default,
@@ -81,47 +81,94 @@ impl Policy {
     fn evaluate_for(&self, attempt: &Attempt, receiver: Option<Mac>) -> Verdict {
         let Attempt { from, to, traffic } = *attempt;
         let (sender, receiver) = (self.station(from.mac), self.station(receiver));
-        let verdict = |allowed, reason| Verdict { allowed, reason, is_partial: false };
-        let is_dhcp = |port: fn(&Family) -> u16| match from.ip.or(to.ip) {
-            Some(ip) => traffic == Traffic::Udp(port(Family::of(ip))),
-            None => FAMILIES.iter().any(|family| traffic == Traffic::Udp(port(family))),
+        let families = match from.ip.or(to.ip) {
+            Some(ip) => std::slice::from_ref(Family::of(ip)),
+            None => &FAMILIES,
         };
-        let asks_dhcp = is_dhcp(|family| family.dhcp_server);
+        let asks_dhcp = families.iter().any(|family| traffic == Traffic::Udp(family.dhcp_server));
         let has_no_lease = asks_dhcp && from.ip == Some([0_u8; 4].into());
-        if !has_no_lease && from.ip.is_some_and(|ip| !self.may_use(&sender, ip)) {
+        if !has_no_lease && from.ip.is_some_and(|ip| !self.may_use_part(&sender, ip.into())) {
             return verdict(false, Reason::UndeclaredAddress);
         }
-        if asks_dhcp || is_dhcp(|family| family.dhcp_client) {
-            let server = if asks_dhcp { receiver } else { sender };
-            let allowed = !server.is_guest();
-            return verdict(allowed, if allowed { Reason::Dhcp } else { Reason::NotRouter });
-        }
-        let is_between_routers = !sender.is_guest() && receiver.is_router;
-        if is_between_routers && to.mac == Some(BRIDGES) && traffic == Traffic::Other {
+        if !sender.is_guest() && receiver.is_router && to.mac == Some(BRIDGES) && traffic == Traffic::Other {
             return verdict(true, Reason::BetweenRouters);
         }
-        let [source, target] = [(sender, from.ip), (receiver, to.ip)].map(|(station, ip)| {
-            station.groups | ip.map_or(0, |ip| self.prefixes_for(station.is_guest()).groups_around(ip.into()))
+        let [source, target] =
+            [(sender, from.ip), (receiver, to.ip)].map(|(it, ip)| self.party(&it, ip.map(Into::into)));
+        let rules = self.firewall.policy().rules.iter().zip(&self.ends);
+        let rules = rules.filter(|(_, [from, to])| source.is_in(*from) && target.is_in(*to));
+        self.decide([source, target], families, traffic, rules.map(|(rule, _)| rule))
+    }
+
+    /// How the rules see a machine that uses an address of this prefix, and of no longer one.
+    pub(crate) fn party(&self, station: &Station, address: Option<Prefix>) -> Party {
+        let by_address = address.map_or(0, |it| self.prefixes_for(station.is_guest()).groups_around(it));
+        let outside = if station.is_outside() { self.outside } else { 0 };
+        Party {
+            groups: station.groups | by_address | outside,
+            is_guest: station.is_guest(),
+            is_router: station.is_router,
+        }
+    }
+
+    /// Decides about traffic from a permitted address. `rules` match both ends, and are in their order.
+    pub(crate) fn decide<'a>(
+        &self,
+        [source, target]: [Party; 2],
+        families: &[Family],
+        traffic: Traffic,
+        mut rules: impl Iterator<Item = &'a Rule>,
+    ) -> Verdict {
+        let server = families.iter().find_map(|family| {
+            let asks = (traffic == Traffic::Udp(family.dhcp_server)).then_some(target);
+            asks.or((traffic == Traffic::Udp(family.dhcp_client)).then_some(source))
         });
-        let written = self.firewall.policy();
-        let first = written.rules.iter().zip(&self.ends).find(|(rule, [from, to])| {
-            source & from == *from && target & to == *to && rule.ports.iter().any(|it| traffic.is_in(*it))
-        });
-        let (action, reason) = match first {
-            Some((rule, _)) => (rule.action, Reason::Rule(rule.name.clone())),
-            None if is_between_routers && traffic == Traffic::Protocol(VRRP.value as u8) => {
+        if let Some(server) = server {
+            return verdict(!server.is_guest, if server.is_guest { Reason::NotRouter } else { Reason::Dhcp });
+        }
+        let (action, reason) = match rules.find(|rule| rule.ports.iter().any(|it| traffic.is_in(*it))) {
+            Some(rule) => (rule.action, Reason::Rule(rule.name.clone())),
+            None if !source.is_guest
+                && target.is_router
+                && traffic == Traffic::Protocol(VRRP.value as u8) =>
+            {
                 (Action::Allow, Reason::BetweenRouters)
             }
-            None => (written.default, Reason::Default),
+            None => (self.firewall.policy().default, Reason::Default),
         };
         verdict(action == Action::Allow, reason)
     }
 
-    fn may_use(&self, station: &Station, ip: IpAddr) -> bool {
-        let mut declared = station.declared_by.iter().flat_map(|it| &self.firewall.policy().addresses[it]);
+    /// Whether a machine may send from any address of this prefix.
+    pub(crate) fn may_use_part(&self, station: &Station, prefix: Prefix) -> bool {
+        let declared =
+            station.declared_by.iter().flat_map(|it| &self.firewall.policy().addresses[it]).copied();
+        let link_local = Prefix::new([0xfe80, 0, 0, 0, 0, 0, 0, 0_u16].into(), 10);
         station.declared_by.is_empty()
-            || matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local())
-            || declared.any(|prefix| prefix.contains(ip))
+            || declared.chain(link_local).any(|own| own.contains(prefix) || prefix.contains(own))
+    }
+}
+
+fn verdict(allowed: bool, reason: Reason) -> Verdict {
+    Verdict { allowed, reason, is_partial: false }
+}
+
+/// All that a decision needs to know about one end of a connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Party {
+    groups: Groups,
+    is_guest: bool,
+    is_router: bool,
+}
+
+impl Party {
+    /// Whether the `from` or `to` of a rule matches. `any` has no bit.
+    pub fn is_in(self, end: Groups) -> bool {
+        self.groups & end == end
+    }
+
+    pub fn has_same_rights(self, other: Self) -> bool {
+        (self.is_guest, self.is_router) == (other.is_guest, other.is_router)
     }
 }
 

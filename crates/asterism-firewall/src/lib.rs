@@ -1,11 +1,13 @@
 //! The decisions of a network's firewall, without I/O.
 //!
 //! [`compile`] turns a [`Policy`] and the ports of one host into flows. [`Policy::evaluate`] tells what these
-//! flows do with a connection, and [`read`] what they have counted.
+//! flows do with a connection, and [`read`] what they have counted. [`Difference`] tells what a change opens
+//! and closes.
 
 mod accidents;
 mod advice;
 mod counters;
+mod difference;
 mod drops;
 mod evaluate;
 mod forgeries;
@@ -13,11 +15,13 @@ mod load;
 mod meters;
 mod mirror;
 mod policy;
+mod port_line;
 mod table;
 
 pub use accidents::{Accident, Accidents};
 pub use advice::advice;
 pub use counters::{Counters, Dropped, Refused, has_rules, is_learned, read};
+pub use difference::{Difference, Machine, Passage};
 pub use drops::{DropReason, outdated_drops};
 pub use evaluate::{Attempt, End, Reason, Traffic, Verdict};
 pub use forgeries::{Findings, Forgeries, Forgery};

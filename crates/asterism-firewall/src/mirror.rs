@@ -11,14 +11,16 @@ use crate::{is_learned, table::layout::OWN_MAC};
 pub struct Mirror {
     /// Ordered by cookie.
     wanted: Vec<Flow>,
-    /// For each cookie on the switch, whether it stands for one unedited flow of ours.
-    shown: BTreeMap<u64, bool>,
+    /// Each cookie on the switch, in order, and whether it stands for one unedited flow of ours.
+    shown: Vec<(u64, bool)>,
     has_dumped: bool,
 }
 
 impl Mirror {
     pub fn want(&mut self, mut table: Vec<Flow>) {
-        table.sort_unstable_by_key(Flow::cookie);
+        // Most of a compiled table is in order already, which this sort makes use of.
+        table.sort_by_key(Flow::cookie);
+        table.dedup_by_key(|flow| flow.cookie());
         self.wanted = table;
     }
 
@@ -34,6 +36,7 @@ impl Mirror {
                 self.wanted(found.cookie).map_or(self.has(found.cookie), |it| it.is_shown_by(found));
             shown.entry(found.cookie).and_modify(|is_alone| *is_alone = false).or_insert(is_intact);
         }
+        let shown = Vec::from_iter(shown);
         let is_edited = self.has_dumped && shown != self.shown;
         (self.shown, self.has_dumped) = (shown, true);
         is_edited
@@ -41,16 +44,20 @@ impl Mirror {
 
     /// Deletions first. Other flows are left alone, and keep their counters.
     pub fn difference(&self) -> Vec<Request<'_>> {
-        let wrong =
-            self.shown.iter().filter(|(cookie, is_intact)| !**is_intact || self.wanted(**cookie).is_none());
-        let missing = self.wanted.iter().filter(|flow| !self.has(flow.cookie()));
-        let is_metered = missing.clone().any(|flow| flow.meter().is_some());
+        let (mut wrong, mut missing, mut shown) = (Vec::new(), Vec::new(), self.shown.iter().peekable());
+        for flow in &self.wanted {
+            let mut has_it = false;
+            while let Some(&(cookie, is_intact)) = shown.next_if(|(cookie, _)| *cookie <= flow.cookie()) {
+                has_it = is_intact && cookie == flow.cookie();
+                wrong.extend((!has_it).then_some(cookie));
+            }
+            missing.extend((!has_it).then_some(flow));
+        }
+        wrong.extend(shown.map(|(cookie, _)| cookie));
+        let is_metered = missing.iter().any(|flow| flow.meter().is_some());
         let group = is_metered.then_some(Request::SetRecirculation { table: OWN_MAC });
-        wrong
-            .map(|(&cookie, _)| Request::Delete { cookie })
-            .chain(group)
-            .chain(missing.map(Request::Add))
-            .collect()
+        let deletions = wrong.into_iter().map(|cookie| Request::Delete { cookie });
+        deletions.chain(group).chain(missing.into_iter().map(Request::Add)).collect()
     }
 
     /// The switch has acknowledged the difference.
@@ -63,7 +70,7 @@ impl Mirror {
     }
 
     fn has(&self, cookie: u64) -> bool {
-        self.shown.get(&cookie) == Some(&true)
+        self.shown.binary_search(&(cookie, true)).is_ok()
     }
 }
 

@@ -17,6 +17,8 @@ pub struct Policy {
     /// `from` and `to` of each rule; no bit for `any`.
     pub(crate) ends: Vec<[Groups; 2]>,
     pub(crate) stations: BTreeMap<Mac, Station>,
+    /// The groups that have the selector `outside`.
+    pub(crate) outside: Groups,
     prefixes: Prefixes,
     /// Those that also match the addresses which a guest chooses.
     guest_prefixes: Prefixes,
@@ -32,6 +34,8 @@ pub struct Policy {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Station {
     pub groups: Groups,
+    /// Those of its groups that name it, and do not only contain its `addresses`.
+    pub named: Groups,
     pub is_member: bool,
     pub is_router: bool,
     /// Its entries in `addresses`; none if it may use any address.
@@ -67,12 +71,18 @@ impl Station {
         self.is_member && !self.is_router
     }
 
+    /// Whether the address is that of no VM. A host knows better for its own ports.
+    pub fn is_outside(&self) -> bool {
+        !self.is_member && !self.is_router
+    }
+
     /// Other hosts can't tell which VM uses a shared address, so it has the groups and the rights of each.
     fn share_with(&mut self, owner: &Self) {
         let is_free = owner.declared_by.is_empty() || self.is_member && self.declared_by.is_empty();
         let declared = BTreeSet::from_iter(self.declared_by.iter().chain(&owner.declared_by).cloned());
         self.declared_by = if is_free { Vec::new() } else { declared.into_iter().collect() };
         self.groups |= owner.groups;
+        self.named |= owner.named;
         self.is_router |= owner.is_router;
         self.is_member = true;
     }
@@ -96,7 +106,7 @@ impl Policy {
                         prefixes.add(prefix, bit);
                         guest_prefixes.add(prefix, bit);
                     }
-                    Selector::Vm(_) | Selector::Tag(_) | Selector::Mac(_) => {
+                    Selector::Vm(_) | Selector::Tag(_) | Selector::Mac(_) | Selector::Outside => {
                         *named.entry(selector).or_default() |= bit
                     }
                 }
@@ -106,6 +116,7 @@ impl Policy {
             firewall: firewall.clone(),
             ends: written.rules.iter().map(|rule| [bit(&rule.from), bit(&rule.to)]).collect(),
             stations: BTreeMap::new(),
+            outside: named.get(&Selector::Outside).copied().unwrap_or(0),
             guest_prefixes,
             router_interfaces: BTreeMap::new(),
             receivers: Vec::new(),
@@ -169,6 +180,7 @@ impl Policy {
             let groups = by_name | union(selectors.iter().map(|it| declared[it]));
             Station {
                 groups,
+                named: by_name,
                 is_member: firewall.members.contains_key(&mac),
                 is_router,
                 declared_by: selectors,
@@ -191,9 +203,11 @@ impl Eq for Policy {}
 /// An end takes the first free bit after its digest, and older rules choose first. So a new rule moves no
 /// bit, and a removed one few. The model allows no more ends than there are bits.
 fn bits(firewall: &Firewall) -> BTreeMap<&End, Groups> {
-    let by_age: BTreeMap<_, _> = firewall.rules().collect();
+    let mut by_age = Vec::from_iter(firewall.rules());
+    by_age.sort_by_key(|(id, _)| *id);
     let (mut bits, mut taken) = (BTreeMap::new(), 0_u128);
-    for end in by_age.into_values().flat_map(|rule| [&rule.from, &rule.to]).filter(|end| **end != End::Any) {
+    for end in by_age.into_iter().flat_map(|(_, rule)| [&rule.from, &rule.to]).filter(|end| **end != End::Any)
+    {
         bits.entry(end).or_insert_with(|| {
             let wanted = digest(end.to_string().as_bytes()) as u32 % Groups::BITS;
             let bit = 1_u128.rotate_left(wanted + taken.rotate_right(wanted).trailing_ones());

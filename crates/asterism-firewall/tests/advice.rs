@@ -20,11 +20,20 @@ fn a_shadowed_rule_and_a_prefix_that_misses_vms_are_named_once() {
             "b deny office any udp",
             Some("10.9.0.0/16 can't match VMs without `addresses` (db, far, near, web)"),
         ),
+        ("b allow office any udp", None),
+        ("b allow any outside any", None),
+        ("b allow any 0.0.0.0/0 any", Some("write `outside`")),
         ("b deny ip:10.9.0.0/16 224.0.0.0/4 udp", None),
     ] {
         let new = firewall(json!({ "rules": [first, rule(second)] }));
-        let warnings = advice(&new, Some(earlier.policy())).concat();
+        let warnings = advice(&new, Some(earlier.policy()), true).concat();
         assert!(expected.map_or(warnings.is_empty(), |part| warnings.contains(part)), "{second}: {warnings}");
-        assert!(advice(&new, Some(new.policy())).is_empty());
+        assert!(advice(&new, Some(new.policy()), true).is_empty());
     }
+}
+
+#[test]
+fn no_advice_for_an_allow_lets_vms_choose_their_rights() {
+    let warnings = advice(&firewall(json!({})), None, false).concat();
+    assert!(warnings.contains("10.9.0.0/16 can't match VMs") && !warnings.contains("ip:"), "{warnings}");
 }

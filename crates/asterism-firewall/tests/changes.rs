@@ -36,8 +36,8 @@ fn the_table_of_a_small_network_is_as_expected() {
     let (policy, mut ports) = (policy(json!({ "rules": rules, "limits": {} })), ports());
     ports.vms.retain(|port, _| [WEB, ROUTER].map(u16::from).contains(port));
     let mut flows = compile(&policy, &ports);
-    flows.sort_by_key(|flow| (flow.table(), Reverse(flow.priority())));
     let without_cookie = |flow: &Flow| format!("{}\n", flow.to_string().split_once(',').unwrap().1);
+    flows.sort_by_key(|flow| (flow.table(), Reverse(flow.priority()), without_cookie(flow)));
     expect_file!["small_network.flows"].assert_eq(&String::from_iter(flows.iter().map(without_cookie)));
 }
 

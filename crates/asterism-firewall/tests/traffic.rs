@@ -288,6 +288,48 @@ fn a_vm_that_is_no_member_yet_has_no_groups_or_no_network() {
 }
 
 #[test]
+fn outside_matches_no_vm_however_little_is_known_of_it() {
+    let rules = ["out allow any outside tcp/80", "in allow outside vm:web tcp/443"].map(rule);
+    let policy = policy(json!({ "rules": rules, "addresses": { "vm:db": ["192.168.7.2"] } }));
+    let (mut switch, mut ports, [unrecorded, unseen]) = (Switch::with(&policy), ports(), NEW);
+    ports.vms.insert(unrecorded.into(), Admission::Unknown(mac(unrecorded)));
+    switch.install(&policy, &ports);
+    for path in [v4, v6] {
+        assert_eq!(switch.send(&path(WEB, OUTSIDE).syn(80)), [UPLINK]);
+        assert_eq!(switch.send(&path(OUTSIDE, WEB).syn(443)), [WEB]);
+    }
+    for vm in [DB, NEAR, ROUTER, FAR, unrecorded, unseen] {
+        assert_eq!(switch.send(&v4(vm, WEB).syn(443)), NOWHERE, "from {vm}");
+        assert_eq!(switch.send(&v4(WEB, vm).syn(80)), NOWHERE, "to {vm}");
+    }
+}
+
+#[test]
+fn a_group_named_outside_keeps_its_meaning() {
+    let rules = [rule("out allow any outside tcp/80")];
+    let mut switch = Switch::with(&policy(json!({ "rules": rules, "groups": { "outside": ["vm:db"] } })));
+    assert_eq!(switch.send(&v4(WEB, DB).syn(80)), TO_DB);
+    assert_eq!(switch.send(&v4(WEB, OUTSIDE).syn(80)), NOWHERE);
+}
+
+#[test]
+fn an_answer_that_bypasses_a_balancer_is_recorded_as_its_request() {
+    let rules = ["front allow vm:web vm:router any", "back allow vm:router vm:db any"].map(rule);
+    let policy = policy(json!({ "mode": "audit", "rules": rules }));
+    let (mut switch, direct) = (Switch::with(&policy), v4(WEB, DB));
+    for way in [Path { to: ROUTER, ..direct }, Path { from: ROUTER, ..direct }] {
+        switch.send(&way.syn(80));
+        switch.send(&way.udp(6000, 53));
+    }
+    switch.send(&direct.back().tcp(80, 40_000, SYN | ACK));
+    switch.send(&direct.back().udp(53, 6000));
+    let mut recorded =
+        Vec::from_iter(switch.counters(&policy).refused.iter().map(|it| (it.attempt, it.is_answer)));
+    recorded.sort();
+    assert_eq!(recorded, [Traffic::Tcp(80), Traffic::Udp(53)].map(|traffic| (direct.attempt(traffic), true)));
+}
+
+#[test]
 fn a_broadcast_passes_a_bridge_with_too_many_ports() {
     let (policy, mut ports) = (policy(json!({})), ports());
     ports.vms.extend((100..).take(2 * MAX_PORTS).map(|port| (port, Admission::Member(mac(ROUTER)))));

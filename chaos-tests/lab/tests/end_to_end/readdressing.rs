@@ -1,10 +1,10 @@
 //! Each host of a running network gets another transport address, and one host a new OVSDB endpoint, under
-//! traffic.
+//! traffic. Hosts and pools also get other names.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use asterism_lab::{HostName, Lab, Result, TRANSPORT, Tool, mac_of};
+use asterism_lab::{Cidr, HostName, Lab, Result, TRANSPORT, Tool, mac_of};
 
 use super::stage::{self, CALM, PATIENCE, end_to_end};
 
@@ -108,4 +108,28 @@ fn start_nat(lab: &Lab, host: HostName, outside: Ipv4Addr, peer: HostName) -> Re
 /// An unused address.
 fn moved(host: HostName) -> Ipv4Addr {
     Ipv4Addr::new(10, 20, 100 + host.pool, host.host)
+}
+
+#[test]
+fn exclusive_renaming_hosts_and_pools_costs_no_packet_and_moves_no_role() {
+    end_to_end!(|| {
+        let mut lab = stage::cluster(2, 2)?;
+        let gateway = lab.add_vlan(1, NETWORK, Cidr::new([192, 168, 7, 200].into(), 24))?;
+        let id = stage::create(&lab, NETWORK, &format!("--tunnels shared --gateway {gateway} --yes"))?;
+        for host in lab.host_names() {
+            lab.add_vm(stage::vm(NETWORK, id, host))?;
+        }
+        let probe = stage::probe(&lab)?;
+        let (began, roles) = (probe.mark(), lab.ctl("topology blue -o dot")?);
+        for words in ["host rename p1/h1 kvm1", "pool rename p1 paris", "pool rename p2 lyon"] {
+            lab.ctl(&format!("{words} --wait verified"))?;
+        }
+        lab.ctl("network update blue --tunnels shared --wait verified")?;
+        for words in ["pool rename paris p1", "pool rename lyon p2", "host rename p1/kvm1 p1/h1"] {
+            lab.ctl(words)?;
+        }
+        lab.ctl("verify")?;
+        assert_eq!(lab.ctl("topology blue -o dot")?, roles);
+        stage::assert_nothing_lost(&probe, began)
+    });
 }

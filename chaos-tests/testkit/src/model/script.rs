@@ -174,6 +174,8 @@ fn parse_operation(verb: &str, words: &[&str], state: &NetworkState) -> Operatio
         "delete" => Operation::DeleteNetwork { network: parse_as(first()) },
         "undelete" => Operation::RestoreNetwork { network: parse_as(first()), from: None },
         "rename" => Operation::RenameNetwork { network: parse_as(first()), to: parse_as(words[1]) },
+        "rename-host" => Operation::RenameHost { host: parse_as(first()), to: parse_as(words[1]) },
+        "rename-pool" => Operation::RenamePool { pool: parse_as(first()), to: parse_as(words[1]) },
         "firewall" => super::firewall::change(first(), &words[1..]),
         "take" => adopted_network::adopt(first(), &words[1..]),
         "release" => Operation::ReleaseNetwork { network: parse_as(first()) },

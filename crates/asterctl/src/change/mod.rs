@@ -38,7 +38,7 @@ impl Context {
         &mut self,
         args: &WriteArgs,
         mut operation: v1::write_request::Operation,
-        done: String,
+        mut done: String,
     ) -> Result<()> {
         // Replicas that can preview may still drop these fields, so a successful preview proves nothing.
         let has_new_setting = matches!(&operation, v1::write_request::Operation::ChangeSettings(it) if it.measure_paths.or(it.set_max_revalidator).is_some());
@@ -51,10 +51,19 @@ impl Context {
         if args.dry_run {
             return self.dry_run(&args.output, change).await.map_err(explain);
         }
-        let preview = self.client.call_beside(v1::PreviewWriteRequest { change: Some(change.clone()) });
+        let preview = self
+            .client
+            .call_beside(v1::PreviewWriteRequest { change: Some(change.clone()), omits_version: true });
         let preview = async { Ok(if_supported(preview.await)) };
         let (preview, request_id) = tokio::try_join!(biased; preview, self.request_id(args))?;
         let goal = goals::of_operation(&operation);
+        // The first attempt of a repeated request may have made the change.
+        if matches!(&preview, Ok(Some(it)) if !it.is_change)
+            && args.request_id.is_none()
+            && is_edit(&operation)
+        {
+            done = unchanged(&goal);
+        }
         let effect = match preview {
             Ok(Some(preview)) => preview.effect.unwrap_or_default(),
             Err(failure)
@@ -115,7 +124,9 @@ impl Context {
 
     /// `None` if a replica is too old for it.
     pub async fn preview(&mut self, change: Change) -> Result<Option<v1::WritePreview>, Failure> {
-        if_supported(self.client.call(v1::PreviewWriteRequest { change: Some(change) }).await)
+        if_supported(
+            self.client.call(v1::PreviewWriteRequest { change: Some(change), omits_version: false }).await,
+        )
     }
 
     /// Waits for a committed change, and prints the receipt.
@@ -184,6 +195,29 @@ pub fn warn_beside(output: &OutputArgs, view: &ConfigChangesView) {
         Format::Table => output::warnings(&view.further_warnings()),
         Format::Json | Format::Yaml => output::warnings(&view.warnings),
     }
+}
+
+/// The report of an edit that has found its resource as requested.
+pub fn unchanged(goal: &v1::Goal) -> String {
+    match goal.resource.split_once('/') {
+        Some((kind, name)) => format!("nothing changed: {kind} {name} is already as requested"),
+        None => "nothing changed".into(),
+    }
+}
+
+/// Whether the usual report of an operation claims a change. Others describe a state, such as "drained".
+fn is_edit(operation: &v1::write_request::Operation) -> bool {
+    use v1::write_request::Operation::*;
+    matches!(
+        operation,
+        UpdateNetwork(_)
+            | UpdateHost(_)
+            | ChangeFirewall(_)
+            | ChangeSettings(_)
+            | RenameNetwork(_)
+            | RenameHost(_)
+            | RenamePool(_)
+    )
 }
 
 /// Refuses a feature above the cluster's level.

@@ -45,6 +45,7 @@ Examples:
     #[command(after_help = "\
 Examples:
   asterctl firewall allow blue sql --from tag:web --to vm:db1 tcp/5432
+  asterctl firewall allow blue out --to outside
   asterctl firewall allow blue site --from 10.9.0.0/16 --to web tcp/8000-8099 icmp")]
     Allow(Change<RuleArgs>),
     /// Add or replace a rule that refuses connections.
@@ -158,7 +159,8 @@ pub struct RuleArgs {
     #[arg(value_name = "PORT")]
     ports: Vec<Service>,
 
-    /// Who opens the connection: a group, vm:NAME, tag:TAG, mac:ADDRESS, ip:PREFIX, an IP prefix, or any
+    /// Who opens the connection: any, outside (all behind the gateway), a group, vm:NAME, tag:TAG,
+    /// mac:ADDRESS, ip:PREFIX or an IP prefix
     #[arg(long, default_value = "any")]
     from: End,
 
@@ -182,7 +184,7 @@ pub struct Group {
     /// Name of the group
     group: Name,
 
-    /// All its entries: vm:NAME, tag:TAG, mac:ADDRESS, ip:PREFIX or an IP prefix
+    /// All its entries: outside, vm:NAME, tag:TAG, mac:ADDRESS, ip:PREFIX or an IP prefix
     #[arg(value_name = "SELECTOR", required_unless_present = "remove")]
     selectors: Vec<Selector>,
 

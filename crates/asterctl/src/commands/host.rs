@@ -26,6 +26,7 @@ pub enum Verb {
     List(List),
     Show(Show),
     Update(Update),
+    Rename(Rename),
     #[command(aliases = ["delete", "rm"])]
     Remove(Remove),
     #[command(alias = "disable")]
@@ -40,6 +41,7 @@ impl Verb {
             Self::Prepare(verb) => verb.run(connection),
             Self::Add(verb) => connect()?.write(&verb.write, &verb.operation()?, verb.done()).await,
             Self::Update(verb) => connect()?.write(&verb.write, &verb.operation()?, verb.done()).await,
+            Self::Rename(verb) => connect()?.write(&verb.write, &verb.operation()?, verb.done()?).await,
             Self::Remove(verb) => connect()?.write(&verb.write, &verb.operation(), verb.done()).await,
             Self::Undrain(verb) => connect()?.write(&verb.write, &verb.operation(), verb.done()).await,
             Self::Drain(verb) => connect()?.write(&verb.write, &verb.operation(), verb.done()).await,
@@ -208,6 +210,48 @@ impl Update {
 
     pub fn done(&self) -> String {
         format!("host {} updated", self.host)
+    }
+}
+
+/// Rename a host; its tunnels, roles and VMs stay as they are.
+///
+/// An XCP-ng pool names its hosts itself.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  asterctl host rename p1/a kvm1")]
+pub struct Rename {
+    /// Host to rename
+    #[arg(value_name = "POOL/HOST")]
+    host: HostRef,
+
+    /// New name, unique in the pool
+    #[arg(value_name = "NAME")]
+    to: String,
+
+    #[command(flatten)]
+    write: WriteArgs,
+}
+
+impl Rename {
+    /// The new name may repeat the pool.
+    fn name(&self) -> Result<Name> {
+        let (pool, name) = self.to.split_once('/').unwrap_or((self.host.pool.as_str(), &self.to));
+        if pool != self.host.pool.as_str() {
+            return Err(usage(format!(
+                "NAME: a host stays in its pool; expected a name in `{}`",
+                self.host.pool
+            )));
+        }
+        name.parse().map_err(|problem| usage(format!("NAME: {problem}")))
+    }
+
+    pub fn operation(&self) -> Result<Operation> {
+        Ok(Operation::RenameHost { host: self.host.clone(), to: self.name()? })
+    }
+
+    pub fn done(&self) -> Result<String> {
+        Ok(format!("host {} renamed to {}/{}", self.host, self.host.pool, self.name()?))
     }
 }
 

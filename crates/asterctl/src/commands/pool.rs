@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 
 use crate::{
     args::{AccessArgs, ReadArgs, WriteArgs},
-    change::{Change, goals},
+    change::{Change, goals, unchanged},
     context::{Context, only},
     exit::{Problem, usage},
     output::{self, OutputArgs},
@@ -23,6 +23,7 @@ pub enum Verb {
     List(List),
     Show(Show),
     Update(Box<Update>),
+    Rename(Rename),
     Check(Box<Check>),
     VifMap(VifMap),
     #[command(aliases = ["delete", "rm"])]
@@ -34,6 +35,7 @@ impl Verb {
         match self {
             Self::Add(verb) => verb.run(context).await,
             Self::Update(verb) => verb.run(context).await,
+            Self::Rename(verb) => verb.run(context).await,
             Self::Check(verb) => verb.run(context).await,
             Self::Remove(verb) => context.write(&verb.write, &verb.operation(), verb.done()).await,
             Self::VifMap(verb) => verb.run(context).await,
@@ -202,6 +204,14 @@ impl Update {
         if self.write.dry_run {
             return context.dry_run(&self.write.output, Change::ChangeXapiAccess(request)).await;
         }
+        // A password is encrypted anew each time, and so always is a change.
+        let has_password = request.access.as_ref().is_some_and(|access| access.password.is_some());
+        let is_same = !has_password
+            && self.write.request_id.is_none()
+            && context
+                .preview(Change::ChangeXapiAccess(request.clone()))
+                .await?
+                .is_some_and(|it| !it.is_change);
         let answer = context
             .commit_as(&self.write, |id| v1::ChangeXapiAccessRequest { request_id: Some(id), ..request })
             .await?;
@@ -211,9 +221,34 @@ impl Update {
         }
         let receipt = answer.receipt.unwrap_or_default();
         let goal = goals::of_resource(&Resource::Pool(self.pool.clone()));
-        context
-            .wait_and_report(&self.write, &receipt, vec![goal], format!("pool {} updated", self.pool))
-            .await
+        let done = if is_same { unchanged(&goal) } else { format!("pool {} updated", self.pool) };
+        context.wait_and_report(&self.write, &receipt, vec![goal], done).await
+    }
+}
+
+/// Rename a pool; its hosts, networks and VMs stay as they are.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  asterctl pool rename p1 paris")]
+pub struct Rename {
+    /// Pool to rename
+    #[arg(value_name = "POOL")]
+    pool: Name,
+
+    /// New name, unique in the cluster
+    #[arg(value_name = "NAME")]
+    to: Name,
+
+    #[command(flatten)]
+    write: WriteArgs,
+}
+
+impl Rename {
+    pub async fn run(self, context: &mut Context) -> Result<()> {
+        let Self { pool, to, write } = self;
+        let done = format!("pool {pool} renamed to {to}");
+        context.write(&write, &Operation::RenamePool { pool, to }, done).await
     }
 }
 

@@ -177,7 +177,20 @@ impl Restore {
                 .dry_run(&self.output, Change::RestoreSnapshot(v1::SnapshotFile { content: bytes }))
                 .await;
         }
-        if !self.yes {
+        let change = Change::RestoreSnapshot(v1::SnapshotFile { content: bytes.clone() });
+        if self.yes {
+            output::warnings(&match context.preview(change).await {
+                Ok(Some(preview)) => preview.effect.unwrap_or_default().warnings,
+                Ok(None) => {
+                    vec!["the effect on VMs can't be shown: a controller runs an older version".into()]
+                }
+                Err(failure) if failure.is_too_large => {
+                    vec![format!("the effect on VMs can't be shown: {failure}")]
+                }
+                // The restore itself reports why it is refused, so that the audit trail has it.
+                Err(_) => Vec::new(),
+            });
+        } else {
             let view = SnapshotView::new(&self.file, bytes.len(), &backup);
             output::data(&output::item(self.output.output, Some(backup.head.index), &view)?)?;
             if !confirm::is_watched(&self.output) {
@@ -185,7 +198,6 @@ impl Restore {
                     "nothing was changed; use --yes to replace the cluster's state with this one",
                 ));
             }
-            let change = Change::RestoreSnapshot(v1::SnapshotFile { content: bytes.clone() });
             let preview = context
                 .preview(change)
                 .await

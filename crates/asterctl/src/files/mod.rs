@@ -74,12 +74,13 @@ impl Files {
         let mut files =
             Self { configuration: Configuration::default(), sources, gaps, origins: BTreeMap::new() };
         for source in 0..files.sources.len() {
+            let empty_keys = position::empty_keys(&files.sources[source])?;
             for (number, WithExtensions(document)) in
                 yaml::parse(&files.sources[source])?.into_iter().enumerate()
             {
                 files.add(source, number, document)?;
             }
-            files.check_empty_keys(source)?;
+            files.check_empty_keys(empty_keys)?;
         }
         if files.configuration.resources().next().is_none() {
             return Err(usage(
@@ -109,8 +110,8 @@ impl Files {
 
     /// A template leaves a key empty if its variable is not set. That must not remove anything, or select a
     /// default that is hard to take back.
-    fn check_empty_keys(&mut self, source: usize) -> Result<()> {
-        for (path, at) in position::empty_keys(&self.sources[source]) {
+    fn check_empty_keys(&mut self, empty_keys: Vec<(Vec<String>, String)>) -> Result<()> {
+        for (path, at) in empty_keys {
             let (key, expected) = match Vec::from_iter(path.iter().map(String::as_str))[..] {
                 [key @ ("pools" | "hosts" | "networks")] => {
                     self.gaps.push(format!("{at}: `{key}` has no value, not even `[]`"));

@@ -28,6 +28,7 @@ export function recordedEnds(vms, { from, to, from_address, to_address }) {
     // A rule that names a router covers all machines behind it.
     return vm.is_router ? address : vm.selector;
   };
-  // Only `ip:` matches a broadcast. As a source, it would also match a VM that takes this address.
-  return [end(from, from_address, from_address), end(to, to_address, to_address && `ip:${to_address}`)];
+  // Only `ip:` matches a broadcast. Elsewhere, it would also match a VM that takes this address.
+  const target = to_address?.endsWith(".255") ? `ip:${to_address}` : to_address;
+  return [end(from, from_address, from_address), end(to, to_address, target)];
 }

@@ -136,7 +136,7 @@ function rule({ rules, groups }, { network, entry }, proposal) {
   const place = () => (form.before ? ["--before", form.before] : []);
   /** @param {string} label @param {string} name */
   const end = (label, name) => {
-    const names = options("any", ...Object.keys(groups));
+    const names = options(...new Set(["any", "outside", ...Object.keys(groups)]));
     return pickOne(label, form, name, [["Groups", names], ...selectorOffers(network)], "IP prefix or selector");
   };
   return {
@@ -151,7 +151,7 @@ function rule({ rules, groups }, { network, entry }, proposal) {
         !old && field("Name", input(form, "name", NAME)),
         field("Position", choice(form, "before", places, {})),
       ),
-      note(`Ports: any, icmp, tcp/22, udp/8000-8099. Selectors: ${SELECTORS}, ip:PREFIX.`),
+      note(`Ports: any, icmp, tcp/22, udp/8000-8099. Selectors: ${SELECTORS}, ip:PREFIX, outside.`),
     ],
     patch,
     words: () => [form.action, form.name, "--from", form.from, "--to", form.to, ...ports(), ...place()],

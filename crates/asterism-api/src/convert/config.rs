@@ -1,10 +1,10 @@
 //! Converts declarative configurations and their changes.
 
 use asterism_model::{
-    FeatureLevel, NetworkState, Refusal, TunnelMode, XapiTrust,
+    NetworkState, Refusal, XapiTrust,
     config::{
-        Action, Change, Configuration, FieldChange, FirewallConfig, Identity, Precondition, Prune, Request,
-        TrustConfig, XapiConfig,
+        Action, Change, Configuration, FieldChange, Identity, Precondition, Prune, Request, TrustConfig,
+        XapiConfig,
     },
 };
 
@@ -22,20 +22,8 @@ pub fn exported_configuration(
     is_explicit: bool,
 ) -> Result<v1::ExportedConfiguration, ApiError> {
     let identity = Identity::of(state).ok_or(Refusal::NotInitialised)?;
-    let mut configuration = Configuration { identity: Some(identity), ..Configuration::of(state) };
-    if is_explicit && state.level() >= FeatureLevel::FIREWALL {
-        for network in &mut configuration.networks {
-            network.firewall.get_or_insert(FirewallConfig(None));
-            network.tunnels.get_or_insert(TunnelMode::Own);
-        }
-    }
-    if let Some(settings) = &mut configuration.settings
-        && is_explicit
-    {
-        settings.measure_paths = settings.measure_paths.or(state.measures_paths().then_some(true));
-        settings.set_max_revalidator =
-            settings.set_max_revalidator.or(state.sets_max_revalidator().then_some(true));
-    }
+    let all = if is_explicit { Configuration::explicit(state) } else { Configuration::of(state) };
+    let configuration = Configuration { identity: Some(identity), ..all };
     let json =
         serde_json::to_string(&configuration).map_err(|error| ApiError::Internal(error.to_string()))?;
     Ok(v1::ExportedConfiguration { index, json })

@@ -59,6 +59,14 @@ pub fn operation_from_request(request: &v1::WriteRequest) -> Result<Operation, F
             network: parse("rename_network.network", network)?,
             to: parse("rename_network.to", to)?,
         }),
+        Message::RenameHost(v1::RenameHost { host, to }) => Ok(Operation::RenameHost {
+            host: parse("rename_host.host", host)?,
+            to: parse("rename_host.to", to)?,
+        }),
+        Message::RenamePool(v1::RenamePool { pool, to }) => Ok(Operation::RenamePool {
+            pool: parse("rename_pool.pool", pool)?,
+            to: parse("rename_pool.to", to)?,
+        }),
         Message::ReleaseNetwork(v1::ReleaseNetwork { network }) => {
             Ok(Operation::ReleaseNetwork { network: parse("release_network.network", network)? })
         }
@@ -108,6 +116,12 @@ pub fn operation_to_proto(operation: &Operation) -> Option<Message> {
         }
         Operation::RenameNetwork { network, to } => {
             Message::RenameNetwork(v1::RenameNetwork { network: network.to_string(), to: to.to_string() })
+        }
+        Operation::RenameHost { host, to } => {
+            Message::RenameHost(v1::RenameHost { host: host.to_string(), to: to.to_string() })
+        }
+        Operation::RenamePool { pool, to } => {
+            Message::RenamePool(v1::RenamePool { pool: pool.to_string(), to: to.to_string() })
         }
         Operation::ReleaseNetwork { network } => {
             Message::ReleaseNetwork(v1::ReleaseNetwork { network: network.to_string() })

@@ -31,6 +31,8 @@ pub fn of_operation(operation: &Operation) -> v1::Goal {
         Operation::DeleteNetwork(it) => named("network", &it.network, REMOVED),
         Operation::RestoreNetwork(it) => named("network", &it.network, None),
         Operation::RenameNetwork(it) => named("network", &it.to, None),
+        // No host changes, so there is none to wait for.
+        Operation::RenameHost(_) | Operation::RenamePool(_) => settings(false),
         Operation::ReleaseNetwork(it) => named("network", &it.network, REMOVED),
         Operation::MoveCenter(it) => named("network", &it.network, Some(Wanted::StarCenter(it.host.clone()))),
         Operation::MovePoolCenter(it) => {
@@ -40,7 +42,7 @@ pub fn of_operation(operation: &Operation) -> v1::Goal {
 }
 
 pub fn of_configuration(wanted: &Configuration, prunes: bool) -> Vec<v1::Goal> {
-    let entries = wanted.resources().map(|it| of_entry(&it, &wanted.get(&it).unwrap_or_default(), true));
+    let entries = wanted.entries().map(|(resource, fields)| of_entry(&resource, &fields, true));
     entries.chain(prunes.then(|| of_removal(&Resource::Cluster))).collect()
 }
 

@@ -26,18 +26,32 @@ pub fn role(station: &Station) -> Match {
 
 impl Table<'_> {
     pub(super) fn groups(&mut self) {
+        let (outside, find_outside) = (self.policy.outside, self.find_outside());
         for (mac, station) in &self.policy.stations {
-            self.add(
-                SOURCE,
-                GENERAL,
-                &[address(Field::EthSrc, *mac)],
-                &[Set(SOURCE_GROUPS.is(station.groups))],
-            );
+            let source = address(Field::EthSrc, *mac);
+            self.add(SOURCE, GENERAL, &[source], &[Set(SOURCE_GROUPS.is(station.groups))]);
             let mut actions = vec![Set(TARGET_GROUPS.is(station.groups))];
             actions.extend(station.is_member.then(|| Set(role(station))));
+            if station.is_outside() && outside != 0 {
+                self.add(
+                    SOURCE,
+                    SPECIFIC,
+                    &[source, not(FROM_GUEST)],
+                    &[Set(SOURCE_GROUPS.is(station.groups | outside))],
+                );
+                actions.extend(find_outside.iter().cloned());
+            }
             self.add(TARGET, GENERAL, &[address(Field::EthDst, *mac)], &actions);
         }
-        self.add(SOURCE, OTHERWISE, &[], &[Set(SOURCE_GROUPS.is(0))]);
+        if outside == 0 {
+            self.add(SOURCE, OTHERWISE, &[], &[Set(SOURCE_GROUPS.is(0))]);
+        } else {
+            // A VM that no leader has recorded has an unknown address too, but its port shows what it is.
+            self.add(SOURCE, OTHERWISE, &[FROM_GUEST], &[Set(SOURCE_GROUPS.is(0))]);
+            self.add(SOURCE, OTHERWISE, &[not(FROM_GUEST)], &[Set(SOURCE_GROUPS.is(outside))]);
+            self.add(TARGET, OTHERWISE, &[], &find_outside);
+            self.add(TARGET_OUTSIDE, GENERAL, &[SCRATCH.is(0)], &[Set(TARGET_GROUPS.has(outside))]);
+        }
         for is_guest in [true, false] {
             let prefixes = self.policy.prefixes_for(is_guest);
             for prefix in prefixes.all() {
@@ -52,6 +66,13 @@ impl Table<'_> {
                 }
             }
         }
+    }
+
+    /// The actions for a target that is no known VM. It is outside, unless a port that no leader has seen has
+    /// its address.
+    fn find_outside(&self) -> Vec<Action> {
+        let pinned = self.fails_open().then_some(Call(PINNED_OWNER));
+        [Set(SCRATCH.is(0))].into_iter().chain(pinned).chain([Call(TARGET_OUTSIDE)]).collect()
     }
 
     /// All that passes a VM's port has its groups, whatever its MAC address.

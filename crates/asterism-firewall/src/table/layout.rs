@@ -41,6 +41,8 @@ pub const TARGET: u8 = 23;
 pub const LOCATIONS: u8 = 24;
 pub const TARGET_PORT: u8 = 25;
 pub const TARGET_PREFIX: u8 = 26;
+/// Adds the groups of the selector `outside`, unless [`SCRATCH`] has the port of a VM.
+pub const TARGET_OUTSIDE: u8 = 27;
 
 /// Sets [`DECISION`], from the rules that count for the [`Kind`].
 pub const JUDGE: u8 = 28;

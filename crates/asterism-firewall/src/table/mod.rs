@@ -76,6 +76,8 @@ pub fn compile(policy: &Policy, ports: &Ports) -> Vec<Flow> {
         table.records();
         table.suspects();
         table.judge();
+        // Each host then sorts only its own few flows.
+        table.flows.sort_unstable_by_key(Flow::cookie);
         table.flows
     });
     let mut table = Table { policy, flows: common.clone() };

@@ -11,6 +11,8 @@ pub const IGMP: Match = Field::IpProto.is(2);
 pub const TCP: Match = Field::IpProto.is(6);
 pub const UDP: Match = Field::IpProto.is(17);
 pub const VRRP: Match = Field::IpProto.is(112);
+/// The answer to a SYN.
+pub const SYN_ACK: Match = Field::TcpFlags.has(0x12);
 pub const FRAGMENT: Match = Field::IpFrag.has(1);
 /// Spanning tree has no Ethernet type, and this target.
 pub const SPANNING_TREE: Match = Field::EthType.is(0x05ff);

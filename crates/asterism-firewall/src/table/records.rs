@@ -16,6 +16,18 @@ use crate::{Counters, DropReason};
 const REFUSED_ATTEMPT: Match = REASON.is(0);
 const LATER_FRAGMENT: Match = Field::IpFrag.has(3);
 
+/// A first packet from a server that can be refused.
+pub(super) struct Answer {
+    pub matches: &'static [Match],
+    protocol: Match,
+    server_port: Field,
+}
+
+pub(super) const ANSWERS: [Answer; 2] = [
+    Answer { matches: &[TCP, SYN_ACK, is(Kind::Segment)], protocol: TCP, server_port: Field::TcpSrc },
+    Answer { matches: &[UDP, not(FRAGMENT), is(Kind::Turned)], protocol: UDP, server_port: Field::UdpSrc },
+];
+
 /// The flows to add while no more records fit. Even then, an attempt to learn makes the switch handle each
 /// port of a scan by itself, in the process that also runs BFD.
 pub fn pause_records(counters: &Counters) -> Vec<Flow> {
@@ -47,6 +59,16 @@ impl Table<'_> {
             self.record_attempts(GENERAL, &[ip], &[source, target, Field::IpProto]);
             self.record_attempts(SPECIFIC, &[ip, TCP], &[source, target, Field::TcpDst]);
             self.record_attempts(SPECIFIC, &[ip, UDP], &[source, target, Field::UdpDst]);
+            for Answer { matches, protocol, server_port } in ANSWERS {
+                let learn =
+                    learn_refusal(EXCEPTION, REFUSAL_COOKIE, &[ip, protocol], &[source, target, server_port]);
+                self.add(
+                    RECORD,
+                    EXCEPTION,
+                    &[&[ip, REFUSED_ATTEMPT, not(MULTICAST)], matches].concat(),
+                    &record(learn),
+                );
+            }
             // Of a packet's fragments, only the first counts.
             self.add(COUNT, EXCEPTION, &[ip, LATER_FRAGMENT], &[]);
             self.add(RECORD, EXCEPTION, &[ip, LATER_FRAGMENT, REFUSED_ATTEMPT], &[]);
@@ -99,20 +121,18 @@ impl Table<'_> {
     /// Multicasts have a limit of their own, so that those of a large VLAN displace no connection.
     fn record_attempts(&mut self, priority: u16, kind: &[Match], fields: &[Field]) {
         for (target, cookie) in [(not(MULTICAST), REFUSAL_COOKIE), (MULTICAST, MULTICAST_REFUSAL_COOKIE)] {
-            let fixed = kind.iter().map(|bits| Spec::Is(bits.field, bits.value));
-            let copied = [Field::EthSrc, Field::EthDst].iter().chain(fields).copied().map(copy);
-            let learn = Learn {
-                table: REFUSALS,
-                priority,
-                cookie,
-                limit: MAX_REFUSALS as u32,
-                lifetime_s: REFUSAL_S,
-                result: None,
-                specs: fixed.chain(copied).collect(),
-            };
+            let learn = learn_refusal(priority, cookie, kind, fields);
             self.add(RECORD, priority, &[kind, &[REFUSED_ATTEMPT, target]].concat(), &record(learn));
         }
     }
+}
+
+/// A record that matches the `fixed` values, both MAC addresses, and the `copied` fields.
+fn learn_refusal(priority: u16, cookie: u64, fixed: &[Match], copied: &[Field]) -> Learn {
+    let fixed = fixed.iter().map(|bits| Spec::Is(bits.field, bits.value));
+    let copied = [Field::EthSrc, Field::EthDst].iter().chain(copied).copied().map(copy);
+    let (limit, specs) = (MAX_REFUSALS as u32, fixed.chain(copied).collect());
+    Learn { table: REFUSALS, priority, cookie, limit, lifetime_s: REFUSAL_S, result: None, specs }
 }
 
 pub(super) fn copy(field: Field) -> Spec {

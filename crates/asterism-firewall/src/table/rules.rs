@@ -6,7 +6,7 @@ use asterism_model::firewall::{Action, PortRange, RuleId, Service};
 use asterism_openflow::{Action::Set, Field, Match};
 
 use super::{Table, layout::*, packet::*};
-use crate::policy::Groups;
+use crate::{policy::Groups, port_line};
 
 impl Table<'_> {
     /// The first rule that matches decides. A reply is judged by the rule of its request.
@@ -91,23 +91,13 @@ fn matches(service: Service, table: u8) -> Vec<Vec<Match>> {
 /// Puts a rule just below the earlier ones that share a port with it. So a rule in the middle of the list
 /// moves only those that it competes with.
 ///
-/// All services lie on one line. Each entry has the lowest priority so far, from its key to the next key.
+/// All services lie on the [`port_line`]. Each entry has the lowest priority so far, from its key to the next
+/// key.
 struct Priorities(BTreeMap<u32, u16>);
 
 impl Priorities {
     fn next(&mut self, services: &[Service]) -> u16 {
-        const PORT_COUNT: u32 = 1 << 16;
-        let span =
-            |start: u32, ports: PortRange| start + u32::from(ports.first)..start + u32::from(ports.last) + 1;
-        let spans = services.iter().map(|service| match *service {
-            Service::Tcp(ports) => span(0, ports),
-            Service::Udp(ports) => span(PORT_COUNT, ports),
-            Service::Icmp => span(2 * PORT_COUNT, PortRange::ALL),
-            Service::Protocol(number) => {
-                span(3 * PORT_COUNT, PortRange { first: number.into(), last: number.into() })
-            }
-            Service::Any => 0..4 * PORT_COUNT,
-        });
+        let spans = services.iter().copied().map(port_line::span);
         for edge in spans.clone().flat_map(|span| [span.start, span.end]) {
             let (_, &lowest) = self.0.range(..=edge).next_back().expect("the line begins at 0");
             self.0.insert(edge, lowest);

@@ -10,7 +10,7 @@ use super::{
     Table,
     layout::*,
     packet::*,
-    records::{drop_as, forged},
+    records::{ANSWERS, drop_as, forged},
     rules::decision,
 };
 use crate::DropReason;
@@ -57,6 +57,12 @@ impl Table<'_> {
             self.add(VERDICT, SPECIFIC, &[ip, ALLOWED, is(Kind::Turned), not(IS_ICMP)], &open);
             // The userspace datapath shows no ports of fragments.
             self.add(VERDICT, EXCEPTION, &[ip, not(ALLOWED), UDP, FRAGMENT], &drop_as(DropReason::Fragments));
+            // The rules may have allowed the request on another way, such as through a balancer. Only a
+            // record of the answer then shows which rule is missing.
+            let record_answer = [&[Call(DROP)][..], &drop_as(DropReason::OpenConnection)].concat();
+            for answer in ANSWERS {
+                self.add(VERDICT, EXCEPTION, &[&[ip, not(ALLOWED)], answer.matches].concat(), &record_answer);
+            }
             // In an audit, a refused request is answered. Unless it is stored, its replies count as attempts.
             let refuse = [&[Call(COUNT), Call(DROP)][..], &store].concat();
             self.add(VERDICT, SPECIFIC, &[ip, not(ALLOWED), is(Kind::Opening), AUDITED], &refuse);

@@ -1,6 +1,6 @@
 //! An audit foresees enforcement: it passes each frame, and records exactly those that `enforce` withholds.
 
-use asterism_firewall::is_learned;
+use asterism_firewall::{Traffic, is_learned};
 use asterism_model::firewall::FirewallMode;
 use asterism_openflow::Request;
 
@@ -10,9 +10,15 @@ use super::*;
 fn an_audit_records_what_enforcement_drops() {
     let all = paths(&[WEB, DB, ROUTER, OUTSIDE], &[WEB, DB, ROUTER, OUTSIDE, BROADCAST]);
     let ordinary = Vec::from_iter(all.into_iter().flat_map(ordinary_frames));
-    let frames = prop_oneof![4 => select(ordinary), 1 => select(exceptions(WEB, DB))];
+    // The request took another way, as behind a balancer, so this switch has not seen it.
+    let answers = Vec::from_iter(paths(&[WEB, DB, OUTSIDE], &[WEB, DB, OUTSIDE]).into_iter().map(answer));
+    let frames = prop_oneof![4 => select(ordinary), 1 => select(answers), 1 => select(exceptions(WEB, DB))];
     let records_multicasts = |flow: &Flow| flow.to_string().contains("cookie=0xa3,");
     check(histories(frames, evaluator::firewalls(), 30), law, records_multicasts, "the audit is wrong");
+}
+
+fn answer(path: Path) -> Vec<u8> {
+    path.tcp(22, 40_000, SYN | ACK)
 }
 
 fn law(switch: &mut Switch, history: Vec<Step<Vec<u8>>>) -> TestCaseResult {
@@ -51,11 +57,20 @@ fn compare(switch: &mut Switch, firewall: &Firewall, ports: &Ports, frame: &[u8]
         let mut refused = counters
             .refused
             .iter()
-            .filter(|record| record.attempt.from.mac == Some(mac(from)))
+            .filter(|record| !record.is_answer && record.attempt.from.mac == Some(mac(from)))
             .map(|record| audit.evaluate(&record.attempt));
         let is_named = refused.any(|verdict| !verdict.allowed || verdict.is_partial)
             || counters.dropped.iter().any(|count| count.port == u16::from(entry));
         prop_assert_eq!(is_named, is_withheld, "the audit is wrong: {:?}\n{}", counters, switch.trace(frame));
+
+        // A count names no port, so it can't tell which rule a connection needs.
+        let path = [v4(from, to), v6(from, to)].into_iter().find(|path| answer(*path) == frame);
+        if let Some(path) = path.filter(|_| is_withheld) {
+            let is_recorded = |attempt| counters.refused.iter().any(|record| record.attempt == attempt);
+            let request = path.back().attempt(Traffic::Tcp(22));
+            let is_forged = is_recorded(path.attempt(Traffic::Tcp(40_000)));
+            prop_assert!(is_forged || is_recorded(request), "the audit hides a connection: {counters:?}");
+        }
     }
     Ok(())
 }

@@ -22,10 +22,10 @@ const PREFIXES: &[&str] = &[
     "fd07::9",
 ];
 const BY_ADDRESS: &[&str] = &["ip:192.168.7.0/30", "ip:192.168.7.2", "ip:fd07::/125"];
-const PORTS: &[u16] = &[1, 22, 23, 67, 68, 546, 547, 1023, 1024, 65_535];
+pub const PORTS: &[u16] = &[1, 22, 23, 67, 68, 546, 547, 1023, 1024, 65_535];
 
 pub fn firewalls() -> impl Strategy<Value = Firewall> {
-    let selector = || prop_oneof![select(VMS), select(PREFIXES), select(BY_ADDRESS)];
+    let selector = || prop_oneof![select(VMS), select(PREFIXES), select(BY_ADDRESS), Just("outside")];
     let end = || prop_oneof![select(vec!["any", "any", "one", "two"]), selector()];
     let action = || select(vec!["allow", "deny"]);
     let range = (select(vec!["tcp", "udp"]), select(PORTS), select(PORTS))

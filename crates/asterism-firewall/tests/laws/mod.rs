@@ -2,6 +2,7 @@
 //! empties the connection table.
 
 mod audit;
+mod difference;
 mod evaluator;
 mod present;
 mod transparency;

@@ -135,7 +135,7 @@ async fn write(mut writer: Writer, operation: Operation, text: String) -> Result
 
 async fn preview(writer: &mut Writer, change: Previewed, text: String) -> Result<Change> {
     let v1::WritePreview { choices, effect, is_change } =
-        writer.client.call(v1::PreviewWriteRequest { change: Some(change) }).await?;
+        writer.client.call(v1::PreviewWriteRequest { change: Some(change), omits_version: true }).await?;
     let changed = is_change || effect.is_none();
     let v1::AppliedConfiguration { changes, warnings, .. } = effect.unwrap_or_default();
     Ok(Change {

@@ -64,7 +64,7 @@ async fn change(
     text: String,
 ) -> Result<Change> {
     let change = Some(Previewed::SilenceAlarm(request.clone()));
-    let changed = client.call(v1::PreviewWriteRequest { change }).await?.is_change;
+    let changed = client.call(v1::PreviewWriteRequest { change, omits_version: true }).await?.is_change;
     let revision = if is_dry_run { None } else { Some(client.call(request).await?.revision) };
     let stage = revision.map(|_| Stage::Committed.into_str());
     Ok(Change { changed, revision, stage, text, ..Change::default() })

@@ -1,4 +1,5 @@
-//! Records that can also be found by pool or address, so that a small change does not read the whole cluster.
+//! Records that can also be found by pool, address or name, so that a small change does not read the whole
+//! cluster.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,7 +14,8 @@ use serde::{Deserialize, Serialize};
 use crate::{
     base::{
         endpoint::OvsdbEndpoint,
-        id::{HostId, PoolId},
+        id::{HostId, NetworkId, PoolId},
+        name::Name,
     },
     state::{
         networks::network::PrivateNetwork,
@@ -61,8 +63,8 @@ impl HostAddress {
     }
 }
 
-/// A map of records by id, with indexes by pool and by address. It dereferences to the map. Only the map is
-/// stored and compared.
+/// A map of records by id, with indexes by pool, address and name. It dereferences to the map. Only the map
+/// is stored and compared.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(transparent)]
 pub(crate) struct Indexed<Id: Ord, Record> {
@@ -72,6 +74,9 @@ pub(crate) struct Indexed<Id: Ord, Record> {
     /// Only hosts have addresses.
     #[serde(skip, default = "LazyIndex::unbuilt")]
     by_address: LazyIndex<HostAddress, Id>,
+    /// Only networks are found by name.
+    #[serde(skip, default = "LazyIndex::unbuilt")]
+    by_name: LazyIndex<Name, Id>,
 }
 
 impl<Id: Ord + Copy, Record: InPools> Indexed<Id, Record> {
@@ -97,13 +102,39 @@ impl Indexed<HostId, Host> {
     /// Adds or replaces a host. The indexes are updated instead of dropped, since one change may concern
     /// thousands of hosts.
     pub(crate) fn insert(&mut self, id: HostId, host: Host) {
-        if let Some(old) = self.records.get(&id) {
-            self.by_pool.remove(old.pool, id);
-            HostAddress::of_host(old).for_each(|address| self.by_address.remove(address, id));
-        }
+        self.remove(&id);
         self.by_pool.insert(host.pool, id);
         HostAddress::of_host(&host).for_each(|address| self.by_address.insert(address, id));
         self.records.insert(id, host);
+    }
+
+    pub(crate) fn remove(&mut self, id: &HostId) -> Option<Host> {
+        let host = self.records.remove(id)?;
+        self.by_pool.remove(host.pool, *id);
+        HostAddress::of_host(&host).for_each(|address| self.by_address.remove(address, *id));
+        Some(host)
+    }
+}
+
+impl Indexed<NetworkId, PrivateNetwork> {
+    pub(crate) fn named(&self, name: &Name) -> Option<&PrivateNetwork> {
+        let entries = self.records.iter().map(|(id, network)| (network.name.clone(), *id));
+        self.by_name.find(name.clone(), entries).next().map(|id| &self.records[&id])
+    }
+
+    /// Adds or replaces a network. The indexes are updated instead of dropped, as for hosts.
+    pub(crate) fn insert(&mut self, id: NetworkId, network: PrivateNetwork) {
+        self.remove(&id);
+        network.pools.keys().for_each(|pool| self.by_pool.insert(*pool, id));
+        self.by_name.insert(network.name.clone(), id);
+        self.records.insert(id, network);
+    }
+
+    pub(crate) fn remove(&mut self, id: &NetworkId) -> Option<PrivateNetwork> {
+        let network = self.records.remove(id)?;
+        network.pools.keys().for_each(|pool| self.by_pool.remove(*pool, *id));
+        self.by_name.remove(network.name.clone(), *id);
+        Some(network)
     }
 }
 
@@ -158,13 +189,19 @@ impl<Id: Ord, Record> DerefMut for Indexed<Id, Record> {
     fn deref_mut(&mut self) -> &mut Self::Target {
         self.by_pool = LazyIndex::unbuilt();
         self.by_address = LazyIndex::unbuilt();
+        self.by_name = LazyIndex::unbuilt();
         &mut self.records
     }
 }
 
 impl<Id: Ord, Record> Default for Indexed<Id, Record> {
     fn default() -> Self {
-        Self { records: BTreeMap::new(), by_pool: LazyIndex::unbuilt(), by_address: LazyIndex::unbuilt() }
+        Self {
+            records: BTreeMap::new(),
+            by_pool: LazyIndex::unbuilt(),
+            by_address: LazyIndex::unbuilt(),
+            by_name: LazyIndex::unbuilt(),
+        }
     }
 }
 

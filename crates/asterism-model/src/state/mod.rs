@@ -230,7 +230,7 @@ impl NetworkState {
     }
 
     pub fn network_named(&self, name: &Name) -> Option<&PrivateNetwork> {
-        self.networks.values().find(|network| network.name == *name)
+        self.networks.named(name)
     }
 
     /// The deleted networks of this name that can be restored, newest first.

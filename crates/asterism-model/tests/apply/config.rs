@@ -117,7 +117,7 @@ fn an_invalid_resource_is_named_and_nothing_changes() {
     expect![[r#"
         network/blue: mtu: 1451 is too large for network `blue`: on transport `lan` of host `p1/a`, the MTU of 1500 less 50 bytes of vxlan leaves 1450
         host/p1/a: mtu: 1450 is too large for network `red`: on transport `lan` of host `p1/a`, the MTU of 1400 less 50 bytes of vxlan leaves 1350
-        host/p1/b: ovsdb: tcp:10.0.0.1:6640 is already the endpoint of host `p1/a`; a host can be in one pool only
+        host/p1/b: ovsdb: tcp:10.0.0.1:6640 is already the endpoint of host `p1/a`; a host can be in one pool only. For another name, use `asterctl host rename` or `asterctl pool rename`
         network/blue: encapsulation: it can't be changed from vxlan to gre; keep it, or remove network/blue first
         network/blue: requested_vni: it can't be changed from 7 to 8; keep it, or remove network/blue first
         host/p1/a: datapath: it can't be changed from system to netdev; keep it, or remove host/p1/a first

@@ -13,6 +13,7 @@ mod mesh;
 mod options;
 mod pool;
 mod refusals;
+mod rename;
 mod session;
 mod timeline;
 mod transcripts;

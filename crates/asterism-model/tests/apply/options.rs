@@ -1,8 +1,8 @@
 //! What holds for every option of a network: exports, undoing, backups, and the manual's table.
 
 use asterism_model::{
-    FeatureLevel, NetworkState, NodeId, Operation, TunnelMode,
-    config::{Configuration, FirewallConfig, Prune, Request},
+    FeatureLevel, NetworkState, NodeId, Operation,
+    config::{Configuration, Prune, Request},
     decode_state, encode_state,
     exclusions::EXCLUSIONS,
 };
@@ -10,11 +10,17 @@ use asterism_testkit::model::World;
 
 use super::config::{apply, restoring, run};
 
-const LAB: &str = "init lab\nclaim c1\nlevel 6\nkeys secret first\npool p1\npool p2\nhost p1/a 10.0.0.1
+const LAB: &str = "init lab\nclaim c1\nlevel 7\nkeys secret first\npool p1\npool p2\nhost p1/a 10.0.0.1
     host p2/b 10.0.0.2\nguard h1 present\nguard h2 present\nnetwork n p1 mtu=1400";
 
 /// Each changes one option. Those that are final come with a new network.
-const CHANGES: [&str; 14] = [
+const CHANGES: [&str; 20] = [
+    "settings bfd=100",
+    "settings mode=read-only",
+    "settings auto-extend=true",
+    "settings default-tunnels=shared",
+    "settings measure-paths=false",
+    "settings set-max-revalidator=false",
     "update n mtu=1300",
     "update n resilience=dual",
     "update n detection=fast",
@@ -33,11 +39,7 @@ const CHANGES: [&str; 14] = [
 
 /// As `asterctl export` writes it, after a trip through a file.
 fn export(state: &NetworkState) -> Request {
-    let mut all = Configuration::of(state);
-    for network in &mut all.networks {
-        network.firewall.get_or_insert(FirewallConfig(None));
-        network.tunnels.get_or_insert(TunnelMode::Own);
-    }
+    let all = Configuration::explicit(state);
     let wanted = serde_json::from_str(&serde_json::to_string(&all).unwrap()).unwrap();
     Request { wanted, prune: Prune::Unlimited, force: true, ..Request::default() }
 }
@@ -69,7 +71,7 @@ fn each_allowed_pair_of_options_is_undone_applied_and_restored() {
             });
             assert_has(&world, &later);
 
-            let mut new = World::of("init lab id=9\nclaim c1\nlevel 6");
+            let mut new = World::of("init lab id=9\nclaim c1\nlevel 7");
             assert_eq!(apply(&mut new, &restoring(&later)), Ok(()), "{first}; {second}");
             assert_has(&new, &later);
         }

@@ -165,7 +165,7 @@ fn reworded_refusals_say_what_is_wrong_and_what_would_be_valid() {
         host p1/c 10.0.0.9 ovsdb=unix:db.sock
             ovsdb: unix:db.sock is not the address of a host; expected tcp:IP[:PORT], ssl:IP[:PORT] or unix:/PATH
         host p1/c 10.0.0.9 ovsdb=ssl:10.0.0.1
-            ovsdb: ssl:10.0.0.1:6640 is already the endpoint of host `p1/a`; a host can be in one pool only
+            ovsdb: ssl:10.0.0.1:6640 is already the endpoint of host `p1/a`; a host can be in one pool only. For another name, use `asterctl host rename` or `asterctl pool rename`
         host p1/c 10.0.0.1 ovsdb=tcp:10.0.0.9
             transport `lan`: host `p1/a` already has the address 10.0.0.1
         network n3 p1:san p2:san
@@ -182,6 +182,8 @@ fn reworded_refusals_say_what_is_wrong_and_what_would_be_valid() {
             transport: `san` can't be both changed and removed; name it once
         (xapi) change-host x1/a xenbr1=10.1.0.9
             host `x1/a`: its pool's XAPI sets its endpoint and transports; change them there (`xe pif-reconfigure-ip`, `xe network-param-set MTU=`)
+        (xapi) rename-host x1/a kvm
+            host `x1/a`: its pool's XAPI sets its name; change it there (`xe host-param-set name-label=`)
         (xapi) xapi-pool x3 uuid=49
             pool: this pool, 00000000-0000-0000-0000-000000000031, was already added as `x1`
         (xapi) xapi-pool x1
@@ -264,6 +266,7 @@ fn cases() -> Vec<(String, Refusal)> {
     cases.extend(after("", LAB, CASES));
     cases.extend(after("(level 3) ", &format!("{LAB}\nlevel 3"), UPDATE_CASES));
     cases.extend(after("(xapi) ", &format!("{XAPI}\nlevel 3"), &["change-host x1/a xenbr1=10.1.0.9"]));
+    cases.extend(after("(xapi) ", &format!("{XAPI}\nlevel 7"), &["rename-host x1/a kvm"]));
     cases.extend(after("(xapi) ", XAPI, XAPI_CASES));
     for (case, _) in super::gateway::CASES {
         cases.extend(after("(gateway) ", super::gateway::LAB, &[case]));

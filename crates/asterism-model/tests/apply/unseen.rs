@@ -76,3 +76,39 @@ fn the_stored_form_stays() {
     expect_test::expect_file!["../stored_v1/unseen.json"]
         .assert_eq(&serde_json::to_string(state.unseen()).unwrap());
 }
+
+#[test]
+fn stricter_rules_are_listed_until_each_host_has_shown_the_last_of_them() {
+    let listed = |lines: &[&str]| {
+        let state = after(&format!("level 7\nfirewall n mode=audit\n{}", lines.join("\n")));
+        let rules = state.unseen().rules.values().next();
+        rules.map(|it| (it.revision, Vec::from_iter(it.hosts.iter().map(|host| host.0))))
+    };
+    let seen = |revision: u64, hosts: &str| {
+        let rules = format!(r#"{{"1":{{"revision":{revision},"hosts":[{hosts}]}}}}"#);
+        format!(r#"json {{"record_seen":{{"epoch":1,"answered":[],"closed":{{}},"rules":{rules}}}}}"#)
+    };
+    let edit = |edit: &str| format!(r#"json {{"change_firewall":{{"network":"n","edits":[{edit}]}}}}"#);
+    let (enforce, allow, deny) =
+        ("firewall n mode=enforce", edit(r#"{"default":"allow"}"#), edit(r#"{"default":"deny"}"#));
+    assert_eq!(listed(&[]), None);
+    let (first, hosts) = listed(&[enforce]).unwrap();
+    assert_eq!(hosts, [1, 2, 3]);
+    assert_eq!(listed(&[enforce, &seen(first, "1,2"), &allow, "claim c2"]), Some((first, vec![3])));
+    assert_eq!(listed(&[enforce, &seen(first, "1,2,3"), &allow]), None);
+    assert_eq!(listed(&[enforce, &allow, &deny, &seen(first, "1,2,3")]), Some((first + 2, hosts)));
+    assert_eq!(listed(&[enforce, &seen(first, "1,2"), "remove p2/c force"]), None);
+    assert_eq!(listed(&[enforce, "firewall n mode=audit"]), None);
+    assert_eq!(listed(&[enforce, "delete n"]), None);
+}
+
+#[test]
+fn below_level_7_a_rule_for_outside_is_refused_as_older_versions_do() {
+    let rule = r#"{"name":"out","action":"allow","from":"any","to":"outside","ports":["any"]}"#;
+    let line =
+        format!(r#"{{"change_firewall":{{"network":"n","edits":[{{"set_rule":{{"rule":{rule}}}}}]}}}}"#);
+    let operation: Operation = serde_json::from_str(&line).unwrap();
+    let refusal = after("level 6").after(&operation).unwrap_err().to_string();
+    assert!(refusal.contains("there is no group `outside`"), "{refusal}");
+    assert!(after("level 7").after(&operation).is_ok());
+}

@@ -99,6 +99,12 @@ const COMMANDS: &[(&str, &str)] = &[
     ("delete_network", "delete n1"),
     ("restore_network", "undelete n1"),
     ("rename_network", "rename n1 n2"),
+    ("rename_host", "rename-host p1/a b"),
+    ("rename_pool", "rename-pool p1 p2"),
+    (
+        "record_seen_rules",
+        r#"json {"record_seen":{"epoch":1,"answered":[],"closed":{},"rules":{"7":{"revision":9,"hosts":[1]}}}}"#,
+    ),
     (
         "bind_gateway",
         r#"json {"bind_gateway":{"network":7,"epoch":9,"gateway":{"pool":"x","bridge":"xapi1","confirmed":{"tag":120,"uuid":"00000000-0000-0000-0000-000000000001","label":"Office"}}}}"#,
@@ -207,7 +213,12 @@ struct Kept {
     digest: &'static str,
 }
 
-const STATES: [Kept; 21] = [
+const STATES: [Kept; 22] = [
+    Kept {
+        file: "state_renamed.json",
+        history: || model::World::of(stories::RENAMED).state,
+        digest: "d5490642e6f269329f1efa857cfd0be33ce72b5c8ac068c8bb2e65db3779093c",
+    },
     Kept {
         file: "state_silenced.json",
         history: || model::World::of(stories::SILENCED).state,

@@ -362,6 +362,20 @@ pub const FILTERED: &[&str] = &[
     "by=alice:operator@10.0.0.9 firewall n2 mode=audit\ndelete n2",
 ];
 
+/// What level 7 adds to firewalls and names.
+pub const RENAMED: &str = r#"
+    @1000 init lab id=42362
+    claim c1
+    level 7
+    pool p1
+    host p1/a 10.0.0.1
+    json {"record_seen":{"epoch":1,"answered":[1],"closed":{}}}
+    network n1 p1
+    json {"change_firewall":{"network":"n1","edits":[{"mode":"enforce"},{"set_group":{"name":"g","selectors":["outside"]}}]}}
+    rename-host p1/a kvm
+    rename-pool p1 paris
+"#;
+
 /// What level 6 adds to alarms.
 pub const SILENCED: &str = r#"
     @1000 init lab id=42361

@@ -218,6 +218,8 @@ fn elections(state: &NetworkState, after: u64) -> Vec<String> {
             | EventKind::PoolKept { .. }
             | EventKind::NetworkRestored { .. }
             | EventKind::NetworkRenamed { .. }
+            | EventKind::HostRenamed { .. }
+            | EventKind::PoolRenamed { .. }
             | EventKind::HostBfdLimited { .. }
             | EventKind::PoolLinkLossy { .. }
             | EventKind::PoolLinkReset { .. }

@@ -1,16 +1,18 @@
 //! Dry runs: the checks of a change, and its effect on a copy of the state.
 
+use std::sync::Arc;
+
 use asterism_api::{
     ApiError, FieldError,
     v1::{self, preview_write_request::Change},
 };
 use asterism_model::{
-    AccessRole, Caller, Listing, NetworkState, Operation,
-    config::{self, Configuration, Resource},
+    AccessRole, Caller, Listing, NetworkState, Operation, Refusal,
+    config::{self, Resource},
 };
 use asterism_raft::View;
 
-use super::{AdminService, snapshot, webhooks::Webhooks};
+use super::{AdminService, read::Origin, snapshot, webhooks::Webhooks};
 use crate::base::busy::run_blocking;
 
 impl AdminService {
@@ -20,15 +22,13 @@ impl AdminService {
         request: v1::PreviewWriteRequest,
     ) -> Result<v1::WritePreview, ApiError> {
         let view = self.consensus.read().await?;
-        let of_operation = async |operation| {
-            self.writer.check(&operation).await?;
-            self.preview_operation(&view, &operation).await
-        };
+        let has_version = !request.omits_version;
+        let of_operation = async |operation| self.preview_operation(&view, &operation, has_version).await;
         let (is_change, warnings) = match request
             .change
             .ok_or_else(|| FieldError::new("change", "missing"))?
         {
-            Change::Write(write) => return of_operation(self.writer.prepare(write).await?).await,
+            Change::Write(write) => return of_operation(self.writer.resolve(write).await?).await,
             Change::AddXapiPool(pool) => return of_operation(self.pools.addition(pool).await?.0).await,
             Change::ChangeXapiAccess(pool) => {
                 return of_operation(self.pools.access_change(caller, pool).await?.0).await;
@@ -63,7 +63,7 @@ impl AdminService {
         let restoration = run_blocking(|| snapshot::decode(file).map(|it| self.snapshots.restoration(it)))?;
         let next = run_blocking(|| view.state.after(&restoration))?;
         let changes = run_blocking(|| config::all_changes(&view.state, &next));
-        let effect = based_on(view, self.reader.effect(&view.state, &next, changes).await?);
+        let effect = based_on(view, self.reader.effect(&view.state, &next, changes, Origin::Backup).await?);
         Ok(v1::WritePreview { choices: Vec::new(), effect: Some(effect), is_change: true })
     }
 
@@ -71,21 +71,20 @@ impl AdminService {
         &self,
         view: &View,
         operation: &Operation,
+        has_version: bool,
     ) -> Result<v1::WritePreview, ApiError> {
-        let state = &view.state;
-        let next = match self.writer.first_tunnel_secret(operation)? {
-            Some(secret) => run_blocking(|| state.after(&secret)?.after(operation))?,
-            None => run_blocking(|| state.after(operation))?,
-        };
-        self.writer.check_move(operation)?;
+        let (state, draft) = (&view.state, self.writer.draft(Arc::clone(&view.state), operation)?);
+        let warnings = self.writer.admit(&draft).await?;
+        self.writer.check(operation).await?;
+        let next = draft.next().map_err(Refusal::clone)?;
         let is_change = next.revision() != state.revision();
         let changed = Resource::changed_by(operation).filter(|_| is_change);
-        let changes = run_blocking(|| config::changes(state, &next, &changed));
-        let mut effect = based_on(view, self.reader.effect(state, &next, changes).await?);
+        let changes = run_blocking(|| config::changes(state, next, &changed));
+        let mut effect = self.reader.effect(state, next, changes, Origin::Request).await?;
         effect.warnings.extend(moved_along(state, operation).filter(|_| is_change));
-        effect.warnings.extend(self.writer.check_gateways(operation)?);
-        effect.warnings.extend(self.writer.check_firewalls(operation)?);
-        let choices = run_blocking(|| self.reader.choices(state, &next));
+        effect.warnings.extend(warnings);
+        let effect = if has_version { based_on(view, effect) } else { effect };
+        let choices = run_blocking(|| self.reader.choices(state, next));
         Ok(v1::WritePreview { choices, effect: Some(effect), is_change })
     }
 }
@@ -106,8 +105,7 @@ fn moved_along(state: &NetworkState, operation: &Operation) -> Option<String> {
 pub(super) fn based_on(view: &View, effect: v1::AppliedConfiguration) -> v1::AppliedConfiguration {
     v1::AppliedConfiguration {
         receipt: Some(v1::Receipt { index: view.index, revision: view.state.revision(), effect: None }),
-        based_on: run_blocking(|| Configuration::of(&view.state).version(&Resource::Cluster))
-            .unwrap_or_default(),
+        based_on: run_blocking(|| view.state.version_of(&Resource::Cluster)).unwrap_or_default(),
         ..effect
     }
 }

@@ -1,8 +1,8 @@
-//! Records first answers of hosts and closed ways in, beside the leader's loop (ADR 53).
+//! Records first answers of hosts, closed ways in and stricter rules, beside the leader's loop (ADR 53).
 
 use std::time::Duration;
 
-use asterism_model::Operation;
+use asterism_model::{Operation, unseen::Seen};
 use asterism_planner::unseen::report;
 use asterism_raft::Replica;
 use tokio::time::{Instant, sleep};
@@ -20,8 +20,14 @@ pub(super) async fn record(replica: Replica, clock: Clock, mut view: LeaderWatch
     while view.changed().await.is_ok() {
         let (start, shown) = (Instant::now(), view.borrow_and_update().clone());
         let leading = shown.leading.as_ref().filter(|it| it.lost_changes.is_empty() && !it.suspects_loss);
-        let seen =
-            leading.and_then(|it| report(&replica.read_stale().state, it.epoch, it.revision, &it.lanes));
+        let seen = leading.and_then(|it| {
+            let state = replica.read_stale().state;
+            let rules = it.firewalls.confirmed_rules(&state, it.revision);
+            let seen = report(&state, it.epoch, it.revision, &it.lanes);
+            let seen =
+                seen.or_else(|| (!rules.is_empty()).then(|| Seen { epoch: it.epoch, ..Seen::default() }))?;
+            Some(Seen { rules, ..seen })
+        });
         let mut pause = start.elapsed() * SHARE;
         if let Some(seen) = seen {
             let operation = Operation::RecordSeen(seen);

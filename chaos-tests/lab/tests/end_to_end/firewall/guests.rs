@@ -115,7 +115,19 @@ fn a_vm_above_its_limits_is_named_and_a_denial_is_not_done_on_a_silent_host() {
         guarded.lab.controller_mut(1)?.kill()?;
         guarded.lab.controller_mut(1)?.start()?;
         stage::wait_for_text(&guarded.lab, "firewall show blue", "does not answer")?;
+        // This changes nothing, so only the state can tell the new leader that the host lacks the rule.
+        assert_not_done(&guarded.lab, &format!("first tcp/{SQL}"));
         assert_not_done(&guarded.lab, &format!("second udp/{SQL}"));
+
+        guarded.lab.revive_host(guarded.home)?;
+        guarded.change("set blue --mode enforce --wait-unreachable")?;
+        guarded.lab.kill_host(guarded.home)?;
+        stage::wait_for_text(&guarded.lab, "firewall show blue", "does not answer")?;
+        guarded.lab.ctl("firewall allow blue web tcp/80 --yes")?;
+        guarded.lab.controller_mut(1)?.kill()?;
+        guarded.lab.controller_mut(1)?.start()?;
+        stage::wait_for_text(&guarded.lab, "firewall show blue", "does not answer")?;
+        guarded.lab.ctl("firewall allow blue ssh tcp/22 --yes")?;
         Ok(())
     });
 }

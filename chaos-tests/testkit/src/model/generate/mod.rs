@@ -250,7 +250,9 @@ fn prelude() -> impl Strategy<Value = Vec<Step>> {
         .extend(networks.map(|(network, pools)| Operation::CreateNetwork(plain_network(network, &pools))));
     let steps: Vec<Step> = operations.into_iter().map(plain).collect();
     let sharing: Vec<Step> = steps.iter().cloned().chain(start_sharing().map(plain)).collect();
-    prop_oneof![6 => Just(steps), 3 => Just(sharing), 1 => Just(Vec::new())]
+    let highest = plain(Operation::RaiseLevel { level: FeatureLevel::HIGHEST });
+    let newest: Vec<Step> = steps.iter().cloned().chain([highest]).collect();
+    prop_oneof![6 => Just(steps), 3 => Just(sharing), 3 => Just(newest), 1 => Just(Vec::new())]
 }
 
 pub fn step() -> impl Strategy<Value = Step> {
@@ -320,6 +322,8 @@ pub fn operation() -> impl Strategy<Value = Operation> {
         6 => (0..3_u64, any::<u64>())
             .prop_map(|(epoch, to)| Operation::CorrectClock { epoch, to: Timestamp(to) }),
         8 => (host_ref(), host_change()).prop_map(|(host, change)| Operation::UpdateHost { host, change }),
+        3 => (host_ref(), host_ref()).prop_map(|(host, other)| Operation::RenameHost { host, to: other.host }),
+        2 => (pool_name(), one_of(&["pa", "pd", "pz"])).prop_map(|(pool, to)| Operation::RenamePool { pool, to }),
         2 => host_ref().prop_map(|host| Operation::EnableHost { host }),
         2 => host_ref().prop_map(|host| Operation::DisableHost { host }),
         3 => (host_ref(), any::<bool>()).prop_map(|(host, force)| Operation::RemoveHost { host, force }),
@@ -329,7 +333,7 @@ pub fn operation() -> impl Strategy<Value = Operation> {
         6 => (network_name(), network_change())
             .prop_map(|(network, change)| Operation::UpdateNetwork { network, change }),
         2 => network_name().prop_map(|network| Operation::DeleteNetwork { network }),
-        3 => (network_name(), host_ref()).prop_map(|(network, host)| Operation::MoveCenter { network, host }),
+        7 => (network_name(), host_ref()).prop_map(|(network, host)| Operation::MoveCenter { network, host }),
         3 => (network_name(), pool_name())
             .prop_map(|(network, pool)| Operation::MovePoolCenter { network, pool }),
         1 => (0..9_u32, 0..3_u64, any::<bool>()).prop_map(|(host, epoch, several)| {

@@ -76,7 +76,8 @@ impl Revoke {
         let mut is_change = false;
         for (_, request) in keys.values() {
             let change = Some(Change::RevokeCertificate(request.clone()));
-            is_change |= client.call(v1::PreviewWriteRequest { change }).await?.is_change;
+            is_change |=
+                client.call(v1::PreviewWriteRequest { change, omits_version: true }).await?.is_change;
         }
         if self.dry_run && is_change {
             keys.values().try_for_each(|(shown, _)| output::data(&format!("{shown} would be revoked\n")))?;

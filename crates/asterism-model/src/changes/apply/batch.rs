@@ -84,10 +84,14 @@ impl NetworkState {
         before: &Self,
     ) -> ApplyResult {
         if let Operation::UpdateHost { host, .. } = operation {
-            self.hosts.extend(detached.hosts.remove(host).map(|host| (host.id, host)));
+            if let Some(host) = detached.hosts.remove(host) {
+                self.hosts.insert(host.id, host);
+            }
             self.dispatch(operation)
         } else if let Operation::UpdateNetwork { network, .. } = operation {
-            self.networks.extend(detached.networks.remove(network).map(|network| (network.id, network)));
+            if let Some(network) = detached.networks.remove(network) {
+                self.networks.insert(network.id, network);
+            }
             self.dispatch(operation)?;
             self.check_preferred_hosts(network, before)
         } else if let Operation::RemovePool { pool, force } = operation {

@@ -17,7 +17,7 @@ impl NetworkState {
         let mut network = self.find_active_network(&change.network)?.clone();
         let before = network.policy().map(|policy| &**policy);
         let after = change
-            .applied_to(before)
+            .applied_to(before, self.level)
             .map_err(|problem| Refusal::Firewall { network: network.name.clone(), problem })?;
         if after.as_ref() != before {
             let firewall = network.firewall.take().unwrap_or_default();

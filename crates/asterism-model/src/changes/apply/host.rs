@@ -28,7 +28,7 @@ use crate::{
 };
 
 /// The most hosts: four times the largest installation that is measured (`docs/tasks/SIZING.md`).
-pub(super) const MAX_HOSTS: usize = 4096;
+pub const MAX_HOSTS: usize = 4096;
 /// Smallest and largest MTU of a transport in bytes: the minimum of IPv6 (RFC 8200 §5), and the largest
 /// length of an IPv4 packet.
 pub(crate) const TRANSPORT_MTU: (u16, u16) = (1280, u16::MAX);

@@ -28,6 +28,7 @@ mod inventory;
 mod moves;
 mod network;
 mod pool;
+mod rename;
 mod shape;
 pub mod timeline;
 mod topology;
@@ -65,7 +66,7 @@ use crate::{
     },
 };
 
-pub use pool::MAX_POOLS;
+pub use self::{host::MAX_HOSTS, network::MAX_NETWORKS, pool::MAX_POOLS};
 
 /// The result of one operation.
 type ApplyResult = Result<Effect, Refusal>;
@@ -221,6 +222,8 @@ impl NetworkState {
             Operation::DeleteNetwork { network } => self.delete_network(network),
             Operation::RestoreNetwork { network, from } => self.restore_network(network, from.as_deref()),
             Operation::RenameNetwork { network, to } => self.rename_network(network, to),
+            Operation::RenameHost { host, to } => self.rename_host(host, to),
+            Operation::RenamePool { pool, to } => self.rename_pool(pool, to),
             Operation::ChangeFirewall(change) => self.change_firewall(change),
             Operation::RecordMembers(report) => self.record_members(report),
             Operation::RecordLostRules { epoch, network, host } => {

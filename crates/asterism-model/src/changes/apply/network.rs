@@ -34,7 +34,7 @@ use crate::{
 };
 
 /// The most networks: four times the largest installation that is measured (`docs/tasks/SIZING.md`).
-const MAX_NETWORKS: usize = 4096;
+pub const MAX_NETWORKS: usize = 4096;
 /// The smallest MTU of a network. Every IPv4 host must accept packets of this size (RFC 791 §3.1).
 pub(crate) const MIN_MTU: u16 = 576;
 /// The longest description, in characters. Descriptions are replicated, and written to XCP-ng pools.
@@ -236,9 +236,9 @@ impl NetworkState {
         if self.level < FeatureLevel::POOLS_REMEMBER {
             return;
         }
-        let in_use: BTreeSet<PoolId> =
-            self.networks.values().flat_map(|network| network.pools.keys()).copied().collect();
-        for pool in in_use {
+        let unmarked = self.pools.values().filter(|pool| pool.xapi().is_some_and(|xapi| !xapi.has_carried));
+        let in_use = unmarked.map(|pool| pool.id).filter(|pool| self.networks_in(*pool).next().is_some());
+        for pool in Vec::from_iter(in_use) {
             if let Some(Management::Xapi(xapi)) = self.pools.get_mut(&pool).map(|pool| &mut pool.management) {
                 xapi.has_carried = true;
             }

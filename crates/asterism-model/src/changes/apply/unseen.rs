@@ -9,13 +9,16 @@ use std::{
 use super::ApplyResult;
 use crate::{
     base::{
-        id::{HostId, PoolId},
+        id::{HostId, NetworkId, PoolId},
         shared::Shared,
     },
     state::{
         NetworkState,
         cluster::level::FeatureLevel,
-        networks::unseen::{Opening, Seen, Unseen, Way},
+        networks::{
+            firewall::FirewallMode,
+            unseen::{Opening, Seen, StricterRules, Unseen, Way},
+        },
         requests::command::{Effect, Operation},
     },
 };
@@ -31,7 +34,7 @@ pub(super) struct StateBefore {
     hosts: usize,
     unseen: Shared<Unseen>,
     /// A state with only the pools, hosts and networks. Set only if the operation can remove a way into a
-    /// network.
+    /// network, or make a firewall stricter.
     intent: Option<NetworkState>,
 }
 
@@ -45,7 +48,8 @@ impl StateBefore {
                 | Operation::RemoveHost { .. }
                 | Operation::Batch(_)
                 | Operation::RestoreState { .. }
-        );
+        ) || matches!(operation, Operation::ChangeFirewall(_))
+            && state.level >= FeatureLevel::UNSEEN_RULES;
         (state.level >= FeatureLevel::UNSEEN).then(|| Self {
             timeline: state.timeline(),
             last_host: state.last_host,
@@ -66,6 +70,9 @@ impl NetworkState {
         self.require_epoch(seen.epoch)?;
         self.unseen.hosts.retain(|host| !seen.answered.contains(host));
         self.unseen.close(|number, host| seen.closed.get(&number).is_some_and(|it| it.contains(host)));
+        self.unseen.confirm_rules(|network, revision, host| {
+            seen.rules.get(&network).is_some_and(|it| it.revision == revision && it.hosts.contains(host))
+        });
         Ok(Effect::Done)
     }
 
@@ -84,6 +91,10 @@ impl NetworkState {
         if (self.last_host, self.hosts.len()) != (before.last_host, before.hosts) {
             self.unseen.hosts.retain(|host| self.hosts.contains_key(host));
             self.unseen.close(|_, host| !self.hosts.contains_key(host));
+            self.unseen.confirm_rules(|_, _, host| !self.hosts.contains_key(host));
+        }
+        if let Some(old) = before.intent.as_ref().filter(|_| self.level >= FeatureLevel::UNSEEN_RULES) {
+            self.list_stricter_rules(old);
         }
         let undone = self.unseen.openings.iter().filter(|(_, it)| it.way.is_wanted(self));
         for number in Vec::from_iter(undone.map(|(number, _)| *number)) {
@@ -104,6 +115,28 @@ impl NetworkState {
             let is_known = self.unseen.openings.values().any(|known| known.way == opening.way);
             if !is_known && !opening.way.is_wanted(self) {
                 self.unseen.add(Opening::clone(opening));
+            }
+        }
+    }
+
+    /// Lists the hosts of each network whose firewall may be stricter than in `old`. A firewall that is no
+    /// longer enforced needs no list.
+    fn list_stricter_rules(&mut self, old: &Self) {
+        for (id, before) in old.networks.iter() {
+            let (network, before) = (self.networks.get(id), before.policy());
+            let policy = network.and_then(|it| it.policy()).filter(|it| it.mode == FirewallMode::Enforce);
+            let Some((network, policy)) = network.zip(policy) else {
+                if self.unseen.rules.contains_key(id) {
+                    self.unseen.rules.remove(id);
+                }
+                continue;
+            };
+            if before != Some(policy) && policy.may_be_stricter_than(before.map(|it| &**it)) {
+                let hosts = self.participants_of(network).map(|host| host.id);
+                let hosts = BTreeSet::from_iter(hosts.filter(|host| !self.unseen.hosts.contains(host)));
+                if !hosts.is_empty() {
+                    self.unseen.rules.insert(*id, StricterRules { revision: self.revision, hosts });
+                }
             }
         }
     }
@@ -144,6 +177,14 @@ impl Unseen {
         if self.openings.len() > MAX_OPENINGS {
             self.openings.pop_first();
         }
+    }
+
+    /// Strikes hosts off the lists of stricter rules. `is_done` gets the network and the revision of a list.
+    fn confirm_rules(&mut self, is_done: impl Fn(NetworkId, u64, &HostId) -> bool) {
+        self.rules.retain(|network, StricterRules { revision, hosts }| {
+            hosts.retain(|host| !is_done(*network, *revision, host));
+            !hosts.is_empty()
+        });
     }
 
     /// Strikes the hosts for which `is_closed` holds off each opening, and removes the openings without

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::{Configuration, Impact, NetworkConfig, Resource, firewall, impact};
+use super::{Impact, NetworkConfig, Resource, firewall, impact};
 use crate::{
     base::{id::NetworkId, name::Name},
     state::{
@@ -53,20 +53,20 @@ pub fn changes<'a>(
     next: &NetworkState,
     resources: impl IntoIterator<Item = &'a Resource>,
 ) -> Vec<Change> {
-    let resources = Vec::from_iter(resources);
-    let states = StatePair::new(state, next, &resources);
+    let states = StatePair { state, next };
     resources.into_iter().map(|resource| states.change(resource)).collect()
 }
 
 /// All differences between two states. One name may stand for another network in each.
 pub fn all_changes(state: &NetworkState, next: &NetworkState) -> Vec<Change> {
-    let states = StatePair::new(state, next, &[&Resource::Cluster]);
+    let states = StatePair { state, next };
     let (mut others, mut networks) = (BTreeSet::from([Resource::Settings]), BTreeMap::new());
-    for (all, state) in [(&states.before, state), (&states.after, next)] {
-        others.extend(all.pools.iter().map(|pool| Resource::Pool(pool.name.clone())));
-        others.extend(all.hosts.iter().map(|host| Resource::Host(host.name.clone())));
+    for state in [state, next] {
+        others.extend(state.pools().values().map(|pool| Resource::Pool(pool.name.clone())));
+        others.extend(state.hosts().values().map(|host| Resource::Host(state.host_ref(host))));
         networks.extend(state.networks().values().map(|network| (network.id, &network.name)));
     }
+    others.retain(|resource| [state, next].iter().any(|state| state.configuration_of(resource).is_some()));
     let networks = networks
         .iter()
         .map(|(id, name)| states.network(name, state.networks().get(id), next.networks().get(id)));
@@ -74,37 +74,39 @@ pub fn all_changes(state: &NetworkState, next: &NetworkState) -> Vec<Change> {
     all.filter(|change| change.action != Action::Update || !change.fields.is_empty()).collect()
 }
 
-/// The states before and after a change, each with its configuration.
+/// The states before and after a change.
 struct StatePair<'a> {
     state: &'a NetworkState,
     next: &'a NetworkState,
-    before: Configuration,
-    after: Configuration,
 }
 
-impl<'a> StatePair<'a> {
-    fn new(state: &'a NetworkState, next: &'a NetworkState, resources: &[&Resource]) -> Self {
-        let [before, after] = [state, next].map(|it| Configuration::covering(it, resources.iter().copied()));
-        Self { state, next, before, after }
-    }
-
+impl StatePair<'_> {
     fn change(&self, resource: &Resource) -> Change {
-        let Self { state, next, before, after } = self;
-        let impact = match resource {
-            Resource::Network(name) => {
-                let new = next.network_named(name);
-                let old = new.map_or(state.network_named(name), |new| state.networks().get(&new.id));
-                return self.network(name, old, new);
-            }
-            Resource::Host(name) => {
-                let [old, new] = [before, after].map(|all| all.hosts.iter().find(|it| it.name == *name));
-                old.and_then(|old| impact::of_host(old, new))
-            }
-            // A pool can only be removed when no network spans it.
-            Resource::Cluster | Resource::Settings | Resource::Pool(_) => None,
-        };
-        let change = Change::between(resource, before.get(resource), after.get(resource));
-        Change { impacts: Vec::from_iter(impact), ..change }
+        let Self { state, next } = self;
+        if let Resource::Network(name) = resource {
+            let new = next.network_named(name);
+            let old = new.map_or(state.network_named(name), |new| state.networks().get(&new.id));
+            return self.network(name, old, new);
+        }
+        let former = renamed(resource, next, state);
+        if former.is_none() && renamed(resource, state, next).is_some() {
+            // The change of its new name says all.
+            return Change::between(resource, Some(Value::Null), Some(Value::Null));
+        }
+        let old = former.as_ref().unwrap_or(resource);
+        let [before, after] = [state.configuration_of(old), next.configuration_of(resource)];
+        let names = [&before, &after].map(|it| Some(it.as_ref()?.get("name")?.as_str()?.to_owned()));
+        let mut change = Change::between(resource, before, after);
+        if let (Some(_), [before, after]) = (&former, names) {
+            change.fields.insert(0, FieldChange { field: "name".into(), before, after });
+        }
+        // A pool can only be removed when no network spans it, so it has no impact.
+        if let (Resource::Host(old), Resource::Host(new)) = (old, resource) {
+            let impact =
+                state.host_config(old).and_then(|old| impact::of_host(&old, next.host_config(new).as_ref()));
+            change.impacts.extend(impact);
+        }
+        change
     }
 
     fn network(&self, name: &Name, old: Option<&PrivateNetwork>, new: Option<&PrivateNetwork>) -> Change {
@@ -148,6 +150,19 @@ impl Change {
             withdrawal: None,
         }
     }
+}
+
+/// The name in `other` of a host or pool of `state`, if it is another one.
+fn renamed(resource: &Resource, state: &NetworkState, other: &NetworkState) -> Option<Resource> {
+    let found = match resource {
+        Resource::Pool(name) => Resource::Pool(other.pools().get(&state.pool_named(name)?.id)?.name.clone()),
+        Resource::Host(name) => {
+            let host = other.hosts().get(&state.host_named(name)?.id)?;
+            Resource::Host(other.host_ref(host))
+        }
+        Resource::Cluster | Resource::Settings | Resource::Network(_) => return None,
+    };
+    (found != *resource && other.configuration_of(&found).is_some()).then_some(found)
 }
 
 fn withdrawal(

@@ -42,6 +42,10 @@ impl ResourceBefore {
         };
         let former = if let Operation::RenameNetwork { network, .. } = operation {
             Resource::Network(network.clone())
+        } else if let Operation::RenameHost { host, .. } = operation {
+            Resource::Host(host.clone())
+        } else if let Operation::RenamePool { pool, .. } = operation {
+            Resource::Pool(pool.clone())
         } else {
             resource.clone()
         };

@@ -1,23 +1,24 @@
 //! Reads the configuration from the state, and computes the versions of its resources.
 
-use std::collections::BTreeSet;
-
 use serde_json::{Value, to_value};
 use sha2::{Digest as _, Sha256};
 
 use super::{
     AttachmentConfig, Configuration, FirewallConfig, HostConfig, NetworkConfig, PoolConfig, Resource,
-    TransportConfig, TrustConfig, XapiConfig,
+    SettingsConfig, TransportConfig, TrustConfig, XapiConfig,
 };
 use crate::{
-    base::{hex, name::Name},
+    base::hex,
+    changes::apply::{MAX_HOSTS, MAX_NETWORKS, MAX_POOLS},
     state::{
         NetworkState,
+        cluster::{level::FeatureLevel, settings::ClusterSettings},
         networks::{network::PrivateNetwork, trunk::TunnelMode},
         pools::{
             pool::{Host, Pool, Transport},
             xapi::XapiTrust,
         },
+        requests::{command::HostRef, refusal::Refusal},
     },
 };
 
@@ -25,31 +26,9 @@ impl Configuration {
     /// The current configuration, sorted by name, without `identity`. Pools, hosts and networks that are
     /// being removed are left out.
     pub fn of(state: &NetworkState) -> Self {
-        Self::with_names(state, |_| true)
-    }
-
-    /// A part of [`Self::of`] that contains at least these resources. It is much cheaper than the whole
-    /// configuration of a large cluster.
-    pub(super) fn covering<'a>(
-        state: &NetworkState,
-        resources: impl IntoIterator<Item = &'a Resource>,
-    ) -> Self {
-        let mut names = BTreeSet::new();
-        for resource in resources {
-            names.insert(match resource {
-                Resource::Cluster => return Self::of(state),
-                Resource::Settings => continue,
-                Resource::Pool(name) | Resource::Network(name) => name,
-                Resource::Host(name) => &name.host,
-            });
-        }
-        Self::with_names(state, |name| names.contains(name))
-    }
-
-    fn with_names(state: &NetworkState, is_wanted: impl Fn(&Name) -> bool) -> Self {
-        let pools = state.pools.values().filter(|it| is_wanted(&it.name) && !it.is_leaving());
-        let hosts = state.hosts.values().filter(|it| is_wanted(&it.name) && it.is_participant());
-        let networks = state.networks.values().filter(|it| is_wanted(&it.name) && !it.is_releasing());
+        let pools = state.pools.values().filter(|it| !it.is_leaving());
+        let hosts = state.hosts.values().filter(|it| it.is_participant());
+        let networks = state.networks.values().filter(|it| !it.is_releasing());
         let mut all = Self {
             settings: Some(state.settings.to_config()),
             pools: pools.map(PoolConfig::of).collect(),
@@ -63,6 +42,55 @@ impl Configuration {
         all
     }
 
+    /// [`Self::of`] with the values that it omits while they are the default. An omitted value stays as it is
+    /// when a file is applied, so only this form undoes each later change. A cluster gets no key that its
+    /// feature level lacks.
+    pub fn explicit(state: &NetworkState) -> Self {
+        let (mut all, has) = (Self::of(state), |level| state.level >= level);
+        for network in all.networks.iter_mut().filter(|_| has(FeatureLevel::FIREWALL)) {
+            network.firewall.get_or_insert(FirewallConfig(None));
+            network.tunnels.get_or_insert(TunnelMode::Own);
+        }
+        let ClusterSettings {
+            bfd_budget,
+            mode,
+            auto_extend,
+            default_tunnels,
+            measure_paths,
+            set_max_revalidator,
+        } = state.settings;
+        all.settings = Some(SettingsConfig {
+            bfd_budget: Some(bfd_budget),
+            mode: Some(mode),
+            auto_extend: Some(auto_extend),
+            default_tunnels: has(FeatureLevel::SHARED_TUNNELS).then_some(default_tunnels),
+            measure_paths: has(FeatureLevel::MEASURED_PATHS).then_some(measure_paths),
+            set_max_revalidator: has(FeatureLevel::MAX_REVALIDATOR).then_some(set_max_revalidator),
+        });
+        all
+    }
+
+    /// Refuses a configuration that no cluster can hold. This only counts, and comes before all other work.
+    ///
+    /// # Errors
+    /// There are too many pools, hosts or networks, or a firewall is too large.
+    pub fn check_limits(&self) -> Result<(), Refusal> {
+        for (what, count, limit) in [
+            ("pools", self.pools.len(), MAX_POOLS),
+            ("hosts", self.hosts.len(), MAX_HOSTS),
+            ("networks", self.networks.len(), MAX_NETWORKS),
+        ] {
+            if count > limit {
+                return Err(Refusal::TooMany { what: what.into(), limit });
+            }
+        }
+        self.networks.iter().try_for_each(|NetworkConfig { name, firewall, .. }| {
+            let Some(FirewallConfig(Some(policy))) = firewall else { return Ok(()) };
+            let refuse = |problem| Refusal::Firewall { network: name.clone(), problem };
+            policy.check_limits(true).map_err(|problem| refuse(problem).of(&Resource::Network(name.clone())))
+        })
+    }
+
     /// The resources that the configuration defines.
     pub fn resources(&self) -> impl Iterator<Item = Resource> {
         let settings = self.settings.iter().map(|_| Resource::Settings);
@@ -70,6 +98,13 @@ impl Configuration {
         let hosts = self.hosts.iter().map(|host| Resource::Host(host.name.clone()));
         let networks = self.networks.iter().map(|network| Resource::Network(network.name.clone()));
         settings.chain(pools).chain(hosts).chain(networks)
+    }
+
+    /// Each of [`Self::resources`] as JSON.
+    pub fn entries(&self) -> impl Iterator<Item = (Resource, Value)> {
+        let values = self.settings.iter().map(to_value).chain(self.pools.iter().map(to_value));
+        let values = values.chain(self.hosts.iter().map(to_value)).chain(self.networks.iter().map(to_value));
+        self.resources().zip(values.map(Result::unwrap_or_default))
     }
 
     /// One resource as JSON.
@@ -86,10 +121,40 @@ impl Configuration {
 
     /// A digest of one resource's configuration. Elections and changes of other resources don't affect it.
     pub fn version(&self, resource: &Resource) -> Option<String> {
-        let mut value = self.get(resource)?;
-        value.sort_all_objects();
-        Some(hex::encode(&Sha256::digest(value.to_string())[..16]))
+        self.get(resource).map(digest)
     }
+}
+
+impl NetworkState {
+    /// What [`Configuration::get`] finds in [`Configuration::of`], at the cost of that one resource.
+    pub(super) fn configuration_of(&self, resource: &Resource) -> Option<Value> {
+        let value = match resource {
+            Resource::Cluster => return Configuration::of(self).get(resource),
+            Resource::Settings => to_value(self.settings.to_config()),
+            Resource::Pool(name) => {
+                to_value(PoolConfig::of(self.pool_named(name).filter(|it| !it.is_leaving())?))
+            }
+            Resource::Host(name) => to_value(self.host_config(name)?),
+            Resource::Network(name) => {
+                to_value(NetworkConfig::of(self, self.network_named(name).filter(|it| !it.is_releasing())?))
+            }
+        };
+        value.ok()
+    }
+
+    pub(super) fn host_config(&self, name: &HostRef) -> Option<HostConfig> {
+        self.host_named(name).filter(|host| host.is_participant()).map(|host| HostConfig::of(self, host))
+    }
+
+    /// The [version](Configuration::version) of a resource; `None` if it does not exist.
+    pub fn version_of(&self, resource: &Resource) -> Option<String> {
+        self.configuration_of(resource).map(digest)
+    }
+}
+
+fn digest(mut value: Value) -> String {
+    value.sort_all_objects();
+    hex::encode(&Sha256::digest(value.to_string())[..16])
 }
 
 impl PoolConfig {

@@ -17,7 +17,7 @@ use super::{FieldChange, NetworkConfig};
 use crate::{
     base::{name::Name, shared::Shared},
     state::{
-        networks::firewall::{Policy, Rule},
+        networks::firewall::{Policy, Rule, common_start},
         requests::refusal::Listing,
     },
 };
@@ -126,11 +126,16 @@ impl PolicyDifferences {
 
     /// Adds the rules that are new, changed or removed, and a change of the order of the others.
     fn add_rules(&mut self, [before, after]: [&[Rule]; 2]) {
-        let mut old: BTreeMap<&Name, (usize, &Rule)> =
-            before.iter().enumerate().map(|(index, rule)| (&rule.name, (index, rule))).collect();
+        let unchanged = common_start([before, after]);
+        let mut old: BTreeMap<&Name, (usize, &Rule)> = before
+            .iter()
+            .enumerate()
+            .skip(unchanged)
+            .map(|(index, rule)| (&rule.name, (index, rule)))
+            .collect();
         let text = |(index, rule): (usize, &Rule)| format!("{rule} (position {})", index + 1);
         let mut kept = Vec::new();
-        for (index, rule) in after.iter().enumerate() {
+        for (index, rule) in after.iter().enumerate().skip(unchanged) {
             let old = old.remove(&rule.name);
             kept.extend(old.map(|(index, _)| (index, &rule.name)));
             if old.is_none_or(|(_, old)| old != rule) {

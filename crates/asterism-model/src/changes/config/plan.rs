@@ -60,6 +60,8 @@ pub struct Plan {
     pub batch: Batch,
     /// What the batch changes, or why the state refuses it.
     pub outcome: Result<Vec<Change>, Refusal>,
+    /// The state after the batch, unless it is refused.
+    pub next: Option<NetworkState>,
     pub warnings: Vec<String>,
 }
 
@@ -95,13 +97,12 @@ pub fn plan(state: &NetworkState, request: &Request) -> Result<Plan, ConfigError
     }
     let mut removed = request.remove.clone();
     if request.prune != Prune::No {
-        removed.extend(pruned(&Configuration::of(state), &guarded, request.prune)?);
+        removed.extend(pruned(state, &guarded, request.prune)?);
         guarded = [Resource::Cluster].into();
     }
     guarded.extend(request.preconditions.keys().cloned());
-    let current = Configuration::covering(state, &guarded);
     let preconditions = guarded.into_iter().map(|resource| {
-        let precondition = current.version(&resource).map_or(Precondition::Absent, Precondition::Version);
+        let precondition = state.version_of(&resource).map_or(Precondition::Absent, Precondition::Version);
         (resource, precondition)
     });
     let new_pools = request.accesses.iter().filter(|(name, _)| state.pool_named(name).is_none());
@@ -115,8 +116,10 @@ pub fn plan(state: &NetworkState, request: &Request) -> Result<Plan, ConfigError
         identity: identity.cloned(),
         takes_over,
     };
+    let next = state.after_batch(&batch);
     Ok(Plan {
-        outcome: state.after_batch(&batch).map(|next| changes(state, &next, request, &batch)),
+        outcome: next.as_ref().map(|next| changes(state, next, request, &batch)).map_err(Refusal::clone),
+        next: next.ok(),
         warnings: warnings(&request.wanted, &batch),
         batch,
     })
@@ -124,16 +127,18 @@ pub fn plan(state: &NetworkState, request: &Request) -> Result<Plan, ConfigError
 
 /// The resources to remove because `kept` lacks them.
 fn pruned(
-    current: &Configuration,
+    state: &NetworkState,
     kept: &BTreeSet<Resource>,
     prune: Prune,
 ) -> Result<Vec<Resource>, ConfigError> {
     // The hosts of an XCP-ng pool are removed with their pool.
-    let static_hosts = current.hosts.iter().filter(|host| host.ovsdb.is_some());
-    let kinds: [(_, Vec<Resource>); 3] = [
-        ("networks", current.networks.iter().map(|it| Resource::Network(it.name.clone())).collect()),
-        ("hosts", static_hosts.map(|it| Resource::Host(it.name.clone())).collect()),
-        ("pools", current.pools.iter().map(|it| Resource::Pool(it.name.clone())).collect()),
+    let static_hosts = state.hosts().values().filter(|it| it.is_participant() && it.xapi.is_none());
+    let networks = state.networks().values().filter(|it| !it.is_releasing());
+    let pools = state.pools().values().filter(|it| !it.is_leaving());
+    let kinds: [(_, BTreeSet<Resource>); 3] = [
+        ("networks", networks.map(|it| Resource::Network(it.name.clone())).collect()),
+        ("hosts", static_hosts.map(|it| Resource::Host(state.host_ref(it))).collect()),
+        ("pools", pools.map(|it| Resource::Pool(it.name.clone())).collect()),
     ];
     let mut pruned = Vec::new();
     for (kind, mut resources) in kinds {

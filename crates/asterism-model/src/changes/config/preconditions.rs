@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Configuration, Precondition, Resource};
+use super::{Precondition, Resource};
 use crate::state::{NetworkState, requests::refusal::Refusal};
 
 impl NetworkState {
@@ -14,9 +14,8 @@ impl NetworkState {
         &self,
         preconditions: &BTreeMap<Resource, Precondition>,
     ) -> Result<(), Refusal> {
-        let current = Configuration::covering(self, preconditions.keys());
         for (resource, precondition) in preconditions {
-            let found = current.version(resource);
+            let found = self.version_of(resource);
             let holds = match precondition {
                 Precondition::Absent => found.is_none(),
                 Precondition::Exists => found.is_some(),

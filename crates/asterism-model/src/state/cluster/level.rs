@@ -160,6 +160,9 @@ features! {
     7 as MAX_REVALIDATOR, "setting max-revalidator on hosts", |operation| matches!(operation, Operation::ChangeSettings(change) if change.set_max_revalidator.is_some());
     7 as LAST_VMS, "naming the VMs of hosts that fail together with the leader", |operation| matches!(operation, Operation::RecordHistory { report, .. } if !report.last_vms.is_empty());
     7 as SICKNESS, "sick hosts that a new leader remembers", |operation| matches!(operation, Operation::RecordSickness { .. });
+    7, "renaming a host or a pool", |operation| matches!(operation, Operation::RenameHost { .. } | Operation::RenamePool { .. });
+    7 as OUTSIDE, "the selector `outside` in a firewall", |operation| matches!(operation, Operation::ChangeFirewall(change) if change.edits.iter().any(crate::state::networks::firewall::Edit::lists_outside));
+    7 as UNSEEN_RULES, "stricter rules that stay pending under a new leader", |operation| matches!(operation, Operation::RecordSeen(seen) if !seen.rules.is_empty());
 
     // No operation needs the rest. An older leader would remove these settings from the hosts' tunnels.
     3 as GUESTS_BFD, "BFD between guests", |_| false;

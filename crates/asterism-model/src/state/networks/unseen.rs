@@ -3,7 +3,8 @@
 //! A host that does not answer keeps forwarding by its old rows. Suppose that an operator removes a gateway
 //! while the root does not answer: the VLAN still reaches the network, but the intent no longer mentions it.
 //! The state therefore records an *opening* for each removed *way* into a network, until the leader has seen
-//! that the hosts lack its rows. The state also lists the new hosts that have never answered.
+//! that the hosts lack its rows. The state also lists the new hosts that have never answered, and the hosts
+//! that have yet to show a firewall's stricter rules.
 //!
 //! `--wait`, the output of `asterctl` and alarms read these records. No target depends on them.
 
@@ -28,6 +29,18 @@ pub struct Unseen {
     pub openings: BTreeMap<u64, Arc<Opening>>,
     /// The number of the newest opening.
     pub(crate) last_opening: u64,
+    /// For each network, the hosts that have not shown its firewall since that last became stricter.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub rules: BTreeMap<NetworkId, StricterRules>,
+}
+
+/// A change that made a firewall stricter, and some hosts of its network.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StricterRules {
+    /// The revision of the change. A late report about an earlier change has another one, and ends nothing.
+    pub revision: u64,
+    /// Never empty.
+    pub hosts: BTreeSet<HostId>,
 }
 
 /// A way into a network that an operator has removed, and the hosts that may still have its rows.
@@ -63,6 +76,9 @@ pub struct Seen {
     pub answered: BTreeSet<HostId>,
     /// For the number of each opening, the hosts that no longer have its rows.
     pub closed: BTreeMap<u64, BTreeSet<HostId>>,
+    /// The hosts of [`Unseen::rules`] that have the stricter rules.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub rules: BTreeMap<NetworkId, StricterRules>,
 }
 
 impl Way {

@@ -81,6 +81,15 @@ pub enum EventKind {
         /// The old and new values.
         changes: String,
     },
+    HostRenamed {
+        pool: Name,
+        host: Name,
+        to: Name,
+    },
+    PoolRenamed {
+        pool: Name,
+        to: Name,
+    },
     HostStandingChanged {
         pool: Name,
         host: Name,
@@ -366,6 +375,8 @@ impl fmt::Display for EventKind {
             Self::PoolRemoved { pool } => write!(f, "pool {pool} removed"),
             Self::HostAdded { pool, host } => write!(f, "host {pool}/{host} added"),
             Self::HostUpdated { pool, host, changes } => write!(f, "host {pool}/{host} updated: {changes}"),
+            Self::HostRenamed { pool, host, to } => write!(f, "host {pool}/{host} renamed to {pool}/{to}"),
+            Self::PoolRenamed { pool, to } => write!(f, "pool {pool} renamed to {to}"),
             Self::HostStandingChanged { pool, host, standing } => {
                 let standing = match standing {
                     Standing::Enabled => "enabled",

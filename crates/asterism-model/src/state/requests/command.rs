@@ -231,6 +231,15 @@ pub enum Operation {
         network: Name,
         to: Name,
     },
+    /// Gives a host of a static pool another name in that pool.
+    RenameHost {
+        host: HostRef,
+        to: Name,
+    },
+    RenamePool {
+        pool: Name,
+        to: Name,
+    },
     ChangeFirewall(FirewallChange),
     /// Records changes of the VMs in networks with a firewall.
     RecordMembers(MemberReport),

@@ -30,9 +30,13 @@ impl Resource {
             Operation::AddPool { name: pool }
             | Operation::AddXapiPool { name: pool, .. }
             | Operation::ChangeXapiAccess { pool, .. }
+            | Operation::RenamePool { to: pool, .. }
             | Operation::RemovePool { pool, .. } => Self::Pool(pool.clone()),
             Operation::AddHost { pool, host } => {
                 Self::Host(HostRef { pool: pool.clone(), host: host.name.clone() })
+            }
+            Operation::RenameHost { host, to } => {
+                Self::Host(HostRef { pool: host.pool.clone(), host: to.clone() })
             }
             Operation::UpdateHost { host, .. }
             | Operation::EnableHost { host }

@@ -2,15 +2,21 @@
 
 mod xapi;
 
+use std::sync::Arc;
+
 use asterism_api::{ApiError, convert, v1};
 use asterism_model::{
-    AccessRole, Caller, Operation,
+    AccessRole, Caller, Operation, Refusal,
     config::{self, Plan, Request},
 };
 use asterism_raft::View;
 use tokio::sync::watch;
 
-use super::{preview::based_on, read::Reader, write::Writer};
+use super::{
+    preview::based_on,
+    read::{Origin, Reader},
+    write::{Draft, Writer},
+};
 use crate::{
     base::{busy::run_blocking, consensus::Consensus},
     keys::credentials::CredentialState,
@@ -33,6 +39,7 @@ impl Configurator {
         message: v1::ApplyConfigurationRequest,
     ) -> Result<v1::AppliedConfiguration, ApiError> {
         let mut request = run_blocking(|| convert::configuration_request(&message))?;
+        run_blocking(|| request.wanted.check_limits())?;
         if request.take_over && caller.role < AccessRole::Admin {
             let problem = format!("a take-over needs the role admin; this certificate has {}", caller.role);
             crate::access::report_denied(&self.consensus, caller, "ApplyConfiguration".into()).await?;
@@ -47,17 +54,16 @@ impl Configurator {
         // A failed precondition takes precedence over errors from pools.
         run_blocking(|| view.state.check_preconditions(&request.preconditions))?;
         self.prepare_pools(&caller, &view, &mut request, &message.passwords).await?;
-        let Plan { batch, outcome, mut warnings } = run_blocking(|| self.plan(&view, &mut request))?;
+        let Plan { batch, outcome, next, mut warnings } = run_blocking(|| self.plan(&view, &mut request))?;
         let (is_change, batch) = (!batch.is_empty(), Operation::Batch(batch.into()));
-        self.writer.require_distinct_hosts(&batch).await?;
-        warnings.extend(self.writer.check_gateways(&batch)?);
-        warnings.extend(self.writer.check_firewalls(&batch)?);
+        let next = outcome.as_ref().map(|_| next.unwrap_or_default()).map_err(Refusal::clone);
+        let draft = Draft::tried(Arc::clone(&view.state), &batch, next);
+        warnings.extend(self.writer.admit(&draft).await?);
         let is_committed = is_change && !message.dry_run;
         // A batch that the plan found invalid is proposed too, so that the audit trail has the refusal.
         let changes = if is_committed { outcome.unwrap_or_default() } else { outcome? };
-        let next = is_change.then(|| run_blocking(|| view.state.after(&batch)));
-        let valid = next.as_ref().and_then(|next| next.as_ref().ok()).unwrap_or(&view.state);
-        let mut effect = self.reader.effect(&view.state, valid, changes).await?;
+        let valid = draft.next().unwrap_or(&view.state);
+        let mut effect = self.reader.effect(&view.state, valid, changes, Origin::Request).await?;
         effect.warnings.extend(warnings);
         effect
             .warnings
@@ -66,8 +72,8 @@ impl Configurator {
         let mut receipt = None;
         if is_committed {
             receipt = Some(self.writer.commit(caller, batch, request_id).await?);
-        } else if let Some(next) = next.transpose()? {
-            effect.choices = run_blocking(|| self.reader.choices(&view.state, &next));
+        } else if is_change {
+            effect.choices = run_blocking(|| self.reader.choices(&view.state, valid));
         }
         // The version is a digest of the whole configuration. It comes last, so that no host waits for it.
         let answer = based_on(&view, effect);

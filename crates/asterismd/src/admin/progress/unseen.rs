@@ -20,7 +20,7 @@ use super::{
     measure::Moment,
     touched::{Touched, records},
 };
-use crate::{admin::read::may_lose, leader::firewall::Lack};
+use crate::leader::firewall::Lack;
 
 impl Moment<'_> {
     /// What is still open of the resources that the request names, also from an earlier request.
@@ -72,23 +72,22 @@ impl Moment<'_> {
         obstacles
     }
 
-    /// Names a silent host with VMs, whose last rules allow what the present ones refuse.
+    /// Names a silent host that may have VMs, and whose last rules allow what the present ones refuse.
     fn older_rules(&self, network: &PrivateNetwork) -> Option<String> {
         let state = &self.view.state;
         let new = network.firewall.as_ref().filter(|it| it.policy().mode == FirewallMode::Enforce)?;
         let lanes = state.participants_of(network).filter_map(|host| self.leading.lane(host.id));
         let has_vms = |lane: &&LaneStatus| {
-            known_vms(state, lane).into_iter().flatten().any(|vm| vm.network == network.id)
+            known_vms(state, lane).is_none_or(|mut vms| vms.any(|vm| vm.network == network.id))
         };
         let is_silent = |lane: &&LaneStatus| {
             let lack = self.leading.firewalls.lack(network.id, lane.host);
             self.is_unreachable(lane) && matches!(lack, Some(Lack::Silent { .. }))
         };
         let lane = lanes.filter(is_silent).filter(has_vms).find(|lane| {
-            self.leading.firewalls.last_rules(network.id, lane.host).is_none_or(|old| {
-                old.policy() != new.policy()
-                    && (old.policy().mode != FirewallMode::Enforce || may_lose(old, new))
-            })
+            let last = self.leading.firewalls.last_rules(network.id, lane.host).map(|old| &**old.policy());
+            state.unseen().rules.get(&network.id).is_some_and(|rules| rules.hosts.contains(&lane.host))
+                || new.policy().may_be_stricter_than(last)
         })?;
         Some(format!(
             "the VMs on {} may still reach each other by older rules of {}; {}",

@@ -66,6 +66,11 @@ impl Recorded {
             // Each host with receivers records a multicast.
             let mut multicasts = BTreeSet::new();
             all.refused.retain(|(_, it)| !it.attempt.is_multicast() || multicasts.insert(it.attempt));
+            // In an audit, a refused attempt passes and gets its answer, which adds nothing.
+            let attempts = BTreeSet::from_iter(
+                all.refused.iter().filter(|(_, it)| !it.is_answer).map(|(_, it)| it.attempt),
+            );
+            all.refused.retain(|(_, it)| !it.is_answer || !attempts.contains(&it.attempt));
             all.dropped.sort_by_key(|count| Reverse(count.packets));
         });
         let unread = leading.firewalls.hosts(network).filter(|(host, lack)| {
@@ -207,22 +212,23 @@ fn with_records(
         ));
     }
     let policy = Policy::of(firewall);
-    let refused = refused.into_iter().take(MAX_LISTED).map(|(host, Refused { attempt, age_s, packets })| {
-        let verdict = policy.evaluate(&attempt);
-        v1::RefusedConnection {
-            from: label(firewall, attempt.from),
-            to: label(firewall, attempt.to),
-            from_address: attempt.from.ip.map(|it| it.to_string()),
-            to_address: attempt.to.ip.map(|it| it.to_string()),
-            service: attempt.traffic.to_string(),
-            host: state.host_label(host),
-            packets,
-            age_s,
-            is_allowed_now: verdict.allowed,
-            rule: rule_of(&verdict).map(Name::to_string),
-            text: decision(&verdict),
-        }
-    });
+    let refused =
+        refused.into_iter().take(MAX_LISTED).map(|(host, Refused { attempt, is_answer, age_s, packets })| {
+            let verdict = policy.evaluate(&attempt);
+            v1::RefusedConnection {
+                from: label(firewall, attempt.from),
+                to: label(firewall, attempt.to),
+                from_address: attempt.from.ip.map(|it| it.to_string()),
+                to_address: attempt.to.ip.map(|it| it.to_string()),
+                service: attempt.traffic.to_string(),
+                host: state.host_label(host),
+                packets,
+                age_s,
+                is_allowed_now: verdict.allowed,
+                rule: rule_of(&verdict).map(Name::to_string),
+                text: decision(&verdict) + if is_answer { "; only its answer was seen" } else { "" },
+            }
+        });
     v1::Firewall { default_hits, forged_frames: forged, refused: refused.collect(), gaps, dropped, ..message }
 }
 

@@ -15,7 +15,7 @@ use asterism_model::{Mode, NetworkState, NodeId, Pool, PrivateNetwork};
 use asterism_planner::{Finding, HealthTimeouts, Targets, Tick, Verdicts, judge};
 use asterism_raft::View;
 
-pub use self::effect::may_lose;
+pub use self::effect::Origin;
 use super::{pool_status, pool_vms};
 use crate::{
     base::clock::Clock,

@@ -15,8 +15,7 @@ use asterism_ovsdb::{
 use futures::{StreamExt as _, stream};
 use tokio::time::sleep;
 
-use super::Writer;
-use crate::base::busy::run_blocking;
+use super::{Draft, Writer};
 
 /// A host that is still off delays its addition by this time.
 const ANSWER: Duration = Duration::from_millis(500);
@@ -25,13 +24,9 @@ const AT_A_TIME: usize = 16;
 const ALL_ANSWERS: Duration = Duration::from_secs(2);
 
 impl Writer {
-    pub async fn require_distinct_hosts(&self, operation: &Operation) -> Result<(), ApiError> {
-        let state = self.consensus.state();
-        // The log reports other refusals.
-        let Some(Ok(next)) = sets_endpoints(operation).then(|| run_blocking(|| state.after(operation)))
-        else {
-            return Ok(());
-        };
+    pub(super) async fn require_distinct_hosts(&self, draft: &Draft<'_>) -> Result<(), ApiError> {
+        let state = &draft.state;
+        let Some(Ok(next)) = sets_endpoints(draft.operation).then(|| draft.next()) else { return Ok(()) };
         let hosts = next.hosts().values().filter(|host| host.xapi.is_none() && host.is_participant());
         let (mut known, new): (Vec<&Host>, Vec<&Host>) =
             hosts.partition(|host| state.hosts().get(&host.id).is_some_and(|it| it.ovsdb == host.ovsdb));

@@ -10,7 +10,7 @@ use asterism_model::{
 use asterism_planner::gateway::{Admission, Source};
 use tokio::sync::MutexGuard;
 
-use super::Writer;
+use super::{Draft, Writer};
 use crate::{
     admin::{pool_status, read::require_leading},
     leader::LeadingView,
@@ -73,17 +73,17 @@ impl Writer {
             return Ok(None);
         }
         let lock = self.gateway_lock.lock().await;
-        self.check_gateways(operation)?;
+        self.check_gateways(&self.draft(self.consensus.state(), operation)?)?;
         Ok(Some(lock))
     }
 
     /// Returns warnings about new gateways.
-    pub fn check_gateways(&self, operation: &Operation) -> Result<Vec<String>, ApiError> {
-        let (state, shown) = (self.consensus.state(), self.view.borrow().clone());
+    pub(super) fn check_gateways(&self, draft: &Draft<'_>) -> Result<Vec<String>, ApiError> {
+        let (Draft { state, operation, .. }, shown) = (draft, self.view.borrow().clone());
         if !may_add_gateway(operation) {
             return Ok(Vec::new());
         }
-        let Some(next) = self.state_after(&state, operation)? else { return Ok(Vec::new()) };
+        let Ok(next) = draft.next() else { return Ok(Vec::new()) };
         let is_new = |it: &&PrivateNetwork| {
             it.gateway.is_some() && state.networks().get(&it.id).is_none_or(|old| old.gateway != it.gateway)
         };
@@ -93,9 +93,8 @@ impl Writer {
         }
         let leading = require_leading(&shown)?;
         let pools = state.pools().values().map(|pool| &pool.name);
-        let inventories =
-            &pools.filter_map(|it| Some((it.clone(), reported(&state, leading, it)?))).collect();
-        let admission = Admission { state: &next, evidence: &leading.evidence, inventories };
+        let inventories = &pools.filter_map(|it| Some((it.clone(), reported(state, leading, it)?))).collect();
+        let admission = Admission { state: next, evidence: &leading.evidence, inventories };
         let check = |network: &PrivateNetwork| match admission.check(network) {
             // A restoration can't name another VLAN. Hosts get no patch to one that has changed.
             Err(why)

@@ -1,12 +1,13 @@
 //! Checks and commits operators' changes of the replicated state.
 
+mod draft;
 mod duplicate_hosts;
 mod firewall;
 mod gateway;
 mod moves;
 mod tunnel_secret;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use asterism_api::{ApiError, FieldError, Reason, convert, labels, v1};
 use asterism_model::{Caller, FeatureLevel, NetworkSpec, NetworkState, Operation, RequestId};
@@ -16,6 +17,7 @@ use tokio::{
 };
 use tracing::info;
 
+pub use self::draft::Draft;
 use super::{propose::Proposer, read::Reader, receipts::Receipts};
 use crate::{
     base::{busy::run_blocking, consensus::Consensus},
@@ -44,7 +46,12 @@ impl Writer {
     pub async fn write(&self, caller: Caller, request: v1::WriteRequest) -> Result<v1::Receipt, ApiError> {
         let request_id = request.request_id.map(convert::request_id_from_proto);
         // A retry gets its first answer, even if a label has changed or its pool is down by now.
-        let operation = match self.prepare(request).await {
+        let prepared = async {
+            let operation = self.resolve(request).await?;
+            self.admit(&self.draft(self.consensus.state(), &operation)?).await?;
+            Ok::<_, ApiError>(operation)
+        };
+        let operation = match prepared.await {
             Ok(operation) => operation,
             Err(error) => {
                 let view = self.consensus.replica.read_stale();
@@ -58,8 +65,8 @@ impl Writer {
         self.commit(caller, operation, request_id).await
     }
 
-    /// Resolves and checks what the replicated state does not know.
-    pub async fn prepare(&self, mut request: v1::WriteRequest) -> Result<Operation, ApiError> {
+    /// Resolves what the replicated state does not know.
+    pub async fn resolve(&self, mut request: v1::WriteRequest) -> Result<Operation, ApiError> {
         let unresolved = labels::take(&mut request)?;
         if !unresolved.is_empty() {
             let view = self.consensus.read().await?;
@@ -81,25 +88,24 @@ impl Writer {
             *from = run_blocking(|| self.reader.deleted_with_vms(&state, network))?.map(Box::new);
         }
         self.resolve_gateway_of(&mut operation)?;
-        self.check_move(&operation)?;
-        self.check_gateways(&operation)?;
-        self.check_firewalls(&operation)?;
-        self.require_free_key(&operation)?;
-        self.require_distinct_hosts(&operation).await?;
         Ok(operation)
     }
 
-    /// `None` if the state refuses the operation. The log reports that.
-    fn state_after(
+    /// Checks what the replicated state does not know, and returns warnings.
+    pub async fn admit(&self, draft: &Draft<'_>) -> Result<Vec<String>, ApiError> {
+        self.check_move(draft.operation)?;
+        let warnings = [self.check_gateways(draft)?, self.check_firewalls(draft)?].concat();
+        self.require_free_key(draft.operation)?;
+        self.require_distinct_hosts(draft).await?;
+        Ok(warnings)
+    }
+
+    pub fn draft<'a>(
         &self,
-        state: &NetworkState,
-        operation: &Operation,
-    ) -> Result<Option<NetworkState>, ApiError> {
-        let next = match self.first_tunnel_secret(operation)? {
-            Some(secret) => run_blocking(|| state.after(&secret)?.after(operation)),
-            None => run_blocking(|| state.after(operation)),
-        };
-        Ok(next.ok())
+        state: Arc<NetworkState>,
+        operation: &'a Operation,
+    ) -> Result<Draft<'a>, ApiError> {
+        Ok(Draft { state, operation, first: self.first_tunnel_secret(operation)?, next: OnceLock::new() })
     }
 
     /// If two tunnels have the same key and the same ends, the switch gives the frames of both to one of

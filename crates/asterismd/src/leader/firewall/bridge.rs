@@ -159,6 +159,7 @@ impl Bridge {
             forgeries: self.report.forgeries.clone(),
             lacks_meters: self.report.lacks_meters,
             last_rules,
+            is_confirmed: self.confirmed.is_some(),
         }
     }
 

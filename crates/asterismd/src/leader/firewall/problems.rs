@@ -76,7 +76,7 @@ fn selects_by_labels(firewall: &Firewall) -> bool {
     firewall.policy().selectors().iter().any(|selector| match selector {
         Selector::Tag(_) => true,
         Selector::Vm(name) => name.parse::<XapiUuid>().is_err(),
-        Selector::Mac(_) | Selector::Prefix(_) | Selector::Ip(_) => false,
+        Selector::Mac(_) | Selector::Prefix(_) | Selector::Ip(_) | Selector::Outside => false,
     })
 }
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use asterism_firewall::{Accident, Counters, Forgery};
-use asterism_model::{HostId, NetworkId, firewall::Firewall};
+use asterism_model::{HostId, NetworkId, NetworkState, firewall::Firewall, unseen::StricterRules};
 use asterism_openflow::SwitchError;
 use asterism_planner::Tick;
 use futures::future::join_all;
@@ -21,6 +21,9 @@ use super::session::Report;
 
 /// How long a question waits for new dumps.
 const READ_DEADLINE: Duration = Duration::from_secs(1);
+
+/// Keeps a report far below the largest entry of the log. The next report has the rest.
+const MAX_CONFIRMED_NETWORKS: usize = 16;
 
 /// Has each host of each network in mode `audit` or `enforce`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -42,6 +45,8 @@ pub(super) struct BridgeView {
     pub lacks_meters: bool,
     pub lapses: u64,
     pub last_rules: Option<Firewall>,
+    /// Whether this leader has seen `last_rules` on the host, and not only found them in the state.
+    pub is_confirmed: bool,
     pub meter: Meter,
 }
 
@@ -92,6 +97,25 @@ impl FirewallView {
     /// The newest rules that a silent host can have: those confirmed there, or those that this leader found.
     pub fn last_rules(&self, network: NetworkId, host: HostId) -> Option<&Firewall> {
         self.bridges.get(&network)?.get(&host)?.last_rules.as_ref()
+    }
+
+    /// The hosts that the state lists as lacking stricter rules, and that are seen to have them. This view
+    /// has the rules of `revision`, or newer ones.
+    pub fn confirmed_rules(&self, state: &NetworkState, revision: u64) -> BTreeMap<NetworkId, StricterRules> {
+        let listed = state.unseen().rules.iter().filter(|(_, rules)| rules.revision <= revision);
+        let confirmed = listed.filter_map(|(id, rules)| {
+            let (policy, bridges) = (state.networks().get(id)?.policy()?, self.bridges.get(id)?);
+            let is_done = |bridge: &BridgeView| match &bridge.last_rules {
+                // The stricter change may have been undone.
+                Some(last) => bridge.is_confirmed && !policy.may_be_stricter_than(Some(last.policy())),
+                None => matches!(bridge.lack, None | Some(Lack::NoBridge)),
+            };
+            let hosts = BTreeSet::from_iter(
+                rules.hosts.iter().copied().filter(|it| bridges.get(it).is_none_or(is_done)),
+            );
+            (!hosts.is_empty()).then_some((*id, StricterRules { revision: rules.revision, hosts }))
+        });
+        confirmed.take(MAX_CONFIRMED_NETWORKS).collect()
     }
 
     /// How often bridges with VMs were found without their enforced rules.

@@ -47,7 +47,8 @@ pub(super) fn alarm(
     let more = if symptoms.len() > 1 { format!(" (and {} more)", symptoms.len() - 1) } else { String::new() };
     let effects = first.brief_effects();
     let mut fields = vec![
-        ("id", id.to_owned()),
+        // Receivers find the start of an alarm by this field, so it stays when a host or pool is renamed.
+        ("id", recorded.and_then(|alarm| alarm.fields.get("id")).map_or(id, String::as_str).to_owned()),
         ("alarm", alarm.to_string()),
         ("check", check.into_str().into()),
         ("remedy", format!("{remedy:.MAX_TEXT$}")),

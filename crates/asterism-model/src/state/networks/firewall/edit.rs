@@ -8,7 +8,7 @@ use super::{
     Action, End, FailMode, FirewallMode, LimitsChange, Mac, Policy, Prefix, Rule, Selector, Service,
     policy::unknown,
 };
-use crate::base::name::Name;
+use crate::{base::name::Name, state::cluster::level::FeatureLevel};
 
 /// Edits that take effect together or not at all.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,15 +67,48 @@ impl fmt::Debug for FirewallChange {
 
 impl FirewallChange {
     /// The policy after all edits, or why it is invalid. `None` stands for no firewall.
-    pub(crate) fn applied_to(&self, policy: Option<&Policy>) -> Result<Option<Policy>, String> {
+    pub(crate) fn applied_to(
+        &self,
+        policy: Option<&Policy>,
+        level: FeatureLevel,
+    ) -> Result<Option<Policy>, String> {
         let policy =
             self.edits.iter().try_fold(policy.cloned(), |it, edit| it.unwrap_or_default().edited(edit))?;
-        policy.iter().try_for_each(Policy::check)?;
+        policy.iter().try_for_each(|policy| policy.check_for(level >= FeatureLevel::OUTSIDE))?;
         Ok(policy)
+    }
+
+    /// Whether the changed policy would use the selector `outside`. The edits alone don't show that, since a
+    /// rule may name a group.
+    pub fn needs_outside(&self, policy: Option<&Policy>) -> bool {
+        let changed = self.applied_to(policy, FeatureLevel::OUTSIDE).ok().flatten();
+        changed.is_some_and(|policy| policy.selectors().contains(&Selector::Outside))
     }
 }
 
 impl Edit {
+    /// Whether the edit has `outside` in a place where older versions can't read it: anywhere but in a rule.
+    pub(crate) fn lists_outside(&self) -> bool {
+        match self {
+            Self::Replace(policy) => policy.listed_selectors().any(|it| *it == Selector::Outside),
+            Self::Routers(selectors)
+            | Self::SetGroup { selectors, .. }
+            | Self::SetLimits(LimitsChange { exempt: Some(selectors), .. }) => {
+                selectors.contains(&Selector::Outside)
+            }
+            Self::Addresses { vm, .. } | Self::Macs { vm, .. } => *vm == Selector::Outside,
+            Self::Remove
+            | Self::Mode(_)
+            | Self::Default(_)
+            | Self::Fail(_)
+            | Self::SetLimits(_)
+            | Self::RemoveLimits
+            | Self::RemoveGroup(_)
+            | Self::SetRule { .. }
+            | Self::RemoveRule(_) => false,
+        }
+    }
+
     /// Whether the edit has a protocol, an `ip:` selector, `macs` or `limits`, which need feature level 6.
     pub(crate) fn is_extended(&self) -> bool {
         let is_ip = |selector: &Selector| matches!(selector, Selector::Ip(_));

@@ -6,8 +6,9 @@ mod members;
 mod policy;
 mod selector;
 mod service;
+mod stricter;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -100,19 +101,26 @@ impl Firewall {
     /// A copy of the firewall with another policy. The members stay, and unchanged rules keep their ids.
     #[must_use]
     pub fn with_policy(&self, policy: Policy) -> Self {
-        let known: BTreeMap<&Rule, RuleId> = self.rules().map(|(id, rule)| (rule, id)).collect();
-        let taken: BTreeSet<RuleId> = self.rule_ids.iter().copied().collect();
+        let same = common_start([&self.policy.rules, &policy.rules]);
+        let known: BTreeMap<&Rule, RuleId> = self.rules().skip(same).map(|(id, rule)| (rule, id)).collect();
         let mut last_rule = self.last_rule;
         let mut next_id = || loop {
             last_rule = last_rule % MAX_RULE_ID + 1;
-            if !taken.contains(&last_rule) {
+            if !self.rule_ids.contains(&last_rule) {
                 break last_rule;
             }
         };
-        let rule_ids =
-            policy.rules.iter().map(|rule| known.get(rule).copied().unwrap_or_else(&mut next_id)).collect();
+        let others =
+            policy.rules[same..].iter().map(|rule| known.get(rule).copied().unwrap_or_else(&mut next_id));
+        let rule_ids = self.rule_ids.iter().copied().take(same).chain(others).collect();
         Self { policy: policy.into(), rule_ids, last_rule, ..self.clone() }
     }
+}
+
+/// How many rules are equal at the start of two lists. Most changes leave nearly all rules alone, and these
+/// then need no index.
+pub(crate) fn common_start([old, new]: [&[Rule]; 2]) -> usize {
+    old.iter().zip(new).take_while(|(old, new)| old == new).count()
 }
 
 impl PrivateNetwork {

@@ -10,7 +10,7 @@ use std::{
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{End, Limits, Mac, Prefix, Selector, Service};
+use super::{End, Limits, Mac, Prefix, Selector, Service, selector::OUTSIDE};
 use crate::{base::name::Name, state::requests::refusal::Listing};
 
 /// The most rules in a policy. Rules become flows on the network's hosts, so a higher limit would allow
@@ -144,7 +144,12 @@ impl Policy {
 
     /// The different groups and selectors that rules name: at most [`MAX_ENDS`].
     pub fn ends(&self) -> BTreeSet<&End> {
-        self.rules.iter().flat_map(|rule| [&rule.from, &rule.to]).filter(|end| **end != End::Any).collect()
+        // Collecting would sort thousands of equal ends first.
+        let mut ends = BTreeSet::new();
+        ends.extend(
+            self.rules.iter().flat_map(|rule| [&rule.from, &rule.to]).filter(|end| **end != End::Any),
+        );
+        ends
     }
 
     /// The selectors that a rule's `from` or `to` stands for: a group's entries, one selector, or none for
@@ -152,22 +157,31 @@ impl Policy {
     pub fn selectors_of<'a>(&'a self, end: &'a End) -> impl Iterator<Item = &'a Selector> {
         let (group, single) = match end {
             End::Any => (None, None),
+            End::Group(_) if self.is_outside(end) => (None, Some(&Selector::Outside)),
             End::Group(name) => (self.groups.get(name), None),
             End::Selector(selector) => (None, Some(selector)),
         };
         group.into_iter().flatten().chain(single)
     }
 
+    /// Whether a rule's `from` or `to` is the selector `outside`, and not a group of that name.
+    fn is_outside(&self, end: &End) -> bool {
+        matches!(end, End::Group(name) if name.as_str() == OUTSIDE && !self.groups.contains_key(name))
+    }
+
     /// All selectors, wherever they are written.
     pub fn selectors(&self) -> BTreeSet<&Selector> {
         let in_rules = self.ends().into_iter().flat_map(|end| self.selectors_of(end));
-        in_rules
-            .chain(self.groups.values().flatten())
+        in_rules.chain(self.listed_selectors()).collect()
+    }
+
+    /// The selectors outside of rules.
+    pub(super) fn listed_selectors(&self) -> impl Iterator<Item = &Selector> {
+        (self.groups.values().flatten())
             .chain(&self.routers)
             .chain(self.addresses.keys())
             .chain(self.macs.keys())
             .chain(self.exempt())
-            .collect()
     }
 
     /// Checks the whole policy.
@@ -175,7 +189,12 @@ impl Policy {
     /// # Errors
     /// Names the first part that is invalid or exceeds a limit.
     pub fn check(&self) -> Result<(), String> {
-        self.check_limits()?;
+        self.check_for(true)
+    }
+
+    /// Without `knows_outside`, a rule that names `outside` lacks a group, as it does for older versions.
+    pub(super) fn check_for(&self, knows_outside: bool) -> Result<(), String> {
+        self.check_limits(knows_outside)?;
         self.limits.iter().try_for_each(Limits::check)?;
         let is_group = |name: &Name| matches!(name.as_str().parse(), Ok(End::Group(_)));
         if let Some(name) = self.groups.keys().find(|name| !is_group(name)) {
@@ -210,7 +229,8 @@ impl Policy {
             if !names.insert(&rule.name) {
                 return Err(format!("two rules are named `{}`; expected different names", rule.name));
             }
-            self.check_rule(rule).map_err(|problem| format!("rule `{}`: {problem}", rule.name))?;
+            self.check_rule(rule, knows_outside)
+                .map_err(|problem| format!("rule `{}`: {problem}", rule.name))?;
         }
         Ok(())
     }
@@ -219,7 +239,7 @@ impl Policy {
         self.limits.iter().flat_map(|limits| &limits.exempt)
     }
 
-    fn check_rule(&self, rule: &Rule) -> Result<(), String> {
+    fn check_rule(&self, rule: &Rule, knows_outside: bool) -> Result<(), String> {
         if rule.name.as_str() == "default" {
             return Err("this name stands for the default action; expected another one".into());
         }
@@ -227,7 +247,8 @@ impl Policy {
             return Err("ports: expected at least one, such as tcp/22, icmp or any".into());
         }
         for (field, end) in [("from", &rule.from), ("to", &rule.to)] {
-            if matches!(end, End::Group(name) if !self.groups.contains_key(name)) {
+            let lacks_group = matches!(end, End::Group(name) if !self.groups.contains_key(name));
+            if lacks_group && !(knows_outside && self.is_outside(end)) {
                 let unknown = unknown("group", end, self.groups.keys());
                 return Err(format!("{field}: {unknown}; for a VM, write vm:{end}"));
             }
@@ -235,8 +256,10 @@ impl Policy {
         Ok(())
     }
 
-    fn check_limits(&self) -> Result<(), String> {
-        let selectors = self.ends().into_iter().filter(|end| matches!(end, End::Selector(_))).count();
+    pub(crate) fn check_limits(&self, knows_outside: bool) -> Result<(), String> {
+        let is_selector =
+            |end: &&End| matches!(end, End::Selector(_)) || knows_outside && self.is_outside(end);
+        let selectors = self.ends().into_iter().filter(is_selector).count();
         let entries =
             self.groups.values().map(BTreeSet::len).chain(self.addresses.values().map(BTreeSet::len));
         let blocks = self.rules.iter().flat_map(|rule| &rule.ports).map(|service| match service {

@@ -15,7 +15,10 @@ pub const MAX_LABEL: usize = 200;
 
 /// The valid forms of a selector, for error messages.
 const SELECTORS: &str =
-    "vm:NAME, tag:TAG, mac:ADDRESS, ip:PREFIX, an IP address, or a prefix such as 10.9.0.0/16";
+    "outside, vm:NAME, tag:TAG, mac:ADDRESS, ip:PREFIX, an IP address, or a prefix such as 10.9.0.0/16";
+
+/// The text of [`Selector::Outside`].
+pub(super) const OUTSIDE: &str = "outside";
 
 /// A MAC address.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -146,12 +149,14 @@ pub enum Selector {
     Prefix(Prefix),
     /// `ip:PREFIX`. It matches any packet with such an address, whoever has chosen the address.
     Ip(Prefix),
+    /// All machines behind the gateway, and never a VM of the network.
+    Outside,
 }
 
 impl Selector {
-    /// Whether the selector chooses VMs, and not IP addresses.
+    /// Whether the selector chooses VMs, and not IP addresses or other machines.
     pub fn names_vms(&self) -> bool {
-        !matches!(self, Self::Prefix(_) | Self::Ip(_))
+        !matches!(self, Self::Prefix(_) | Self::Ip(_) | Self::Outside)
     }
 }
 
@@ -175,6 +180,7 @@ impl FromStr for Selector {
             Some(("tag", tag)) => label(tag).map(Self::Tag),
             Some(("ip", prefix)) => prefix.parse().map(Self::Ip),
             Some(("mac", mac)) => mac.parse().map(Self::Mac),
+            _ if text == OUTSIDE => Ok(Self::Outside),
             _ if text.contains('/') || text.parse::<IpAddr>().is_ok() => text.parse().map(Self::Prefix),
             _ => Err(format!("`{text}` is not a selector: expected {SELECTORS}")),
         }
@@ -189,6 +195,7 @@ impl fmt::Display for Selector {
             Self::Mac(mac) => write!(f, "mac:{mac}"),
             Self::Ip(prefix) => write!(f, "ip:{prefix}"),
             Self::Prefix(prefix) => write!(f, "{prefix}"),
+            Self::Outside => f.write_str(OUTSIDE),
         }
     }
 }
@@ -197,6 +204,8 @@ impl fmt::Display for Selector {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum End {
     Any,
+    /// A group of the policy. Older policies may have one named `outside`; in all others, that name stands
+    /// for [`Selector::Outside`].
     Group(Name),
     Selector(Selector),
 }
@@ -228,5 +237,8 @@ impl fmt::Display for End {
 
 text_form!(Mac, "A MAC address.");
 text_form!(Prefix, "An IP address, or a prefix such as 10.9.0.0/16.");
-text_form!(Selector, "vm:NAME, tag:TAG, mac:ADDRESS, ip:PREFIX, an IP address or a prefix.");
-text_form!(End, "any, a group's name, vm:NAME, tag:TAG, mac:ADDRESS, ip:PREFIX, an IP address or a prefix.");
+text_form!(Selector, "outside, vm:NAME, tag:TAG, mac:ADDRESS, ip:PREFIX, an IP address or a prefix.");
+text_form!(
+    End,
+    "any, a group's name, outside, vm:NAME, tag:TAG, mac:ADDRESS, ip:PREFIX, an IP address or a prefix."
+);

@@ -46,6 +46,7 @@ impl Refusal {
             Self::OtherPoolsInventory { pool, uuid } => {
                 format!("pool `{pool}`: an inventory of another pool, {uuid}, is not taken for its own")
             }
+            Self::HostNamedByXapi { host } => format!("host `{host}`: its pool's XAPI sets its name"),
             Self::HostOfXapi { host } => format!(
                 "host `{host}`: its pool's XAPI says where it answers and what its transports are; change \
                  them there (`xe pif-reconfigure-ip`, `xe network-param-set MTU=`), and they follow here"

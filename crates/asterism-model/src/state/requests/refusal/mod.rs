@@ -98,11 +98,18 @@ pub enum Refusal {
     )]
     HostOfXapi { host: HostRef },
     #[error(
+        "host `{host}`: its pool's XAPI sets its name; change it there (`xe host-param-set name-label=`)"
+    )]
+    HostNamedByXapi { host: HostRef },
+    #[error(
         "ovsdb: {endpoint} is not the address of a host; expected tcp:IP[:PORT], ssl:IP[:PORT] or \
          unix:/PATH"
     )]
     EndpointInvalid { endpoint: OvsdbEndpoint },
-    #[error("ovsdb: {endpoint} is already the endpoint of host `{host}`; a host can be in one pool only")]
+    #[error(
+        "ovsdb: {endpoint} is already the endpoint of host `{host}`; a host can be in one pool only. For \
+         another name, use `asterctl host rename` or `asterctl pool rename`"
+    )]
     EndpointTaken { endpoint: OvsdbEndpoint, host: HostRef },
     #[error("transport `{transport}`: host `{host}` already has the address {address}")]
     TransportAddressTaken { transport: TransportName, address: std::net::IpAddr, host: HostRef },

@@ -2,13 +2,17 @@
 
 mod firewall;
 mod gateways;
+mod hosts;
 mod moves;
 mod offload;
 mod paths;
 mod slowdown;
 mod undo;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Display,
+};
 
 use asterism_api::{ApiError, convert, v1};
 use asterism_model::{
@@ -21,10 +25,18 @@ use asterism_planner::{
     whatif::path_losses,
 };
 
-pub use self::firewall::may_lose;
 use self::moves::Moves;
 use super::{Reader, require_leading};
 use crate::{admin::pool_vms, base::busy::run_blocking, leader::LeadingView, pools::hazards};
+
+/// Where a change comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    /// A command, a file or a form, in which the operator has written what changes.
+    Request,
+    /// A restored backup shows none of its changes, so each effect on VMs is a warning.
+    Backup,
+}
 
 impl Reader {
     /// The changes from `state` to `next` with their VMs, and a warning for each group of VMs that loses a
@@ -34,9 +46,22 @@ impl Reader {
         state: &NetworkState,
         next: &NetworkState,
         changes: Vec<Change>,
+        origin: Origin,
     ) -> Result<v1::AppliedConfiguration, ApiError> {
         let mut effect = run_blocking(|| self.effect_on_paths(state, next, changes))?;
-        self.add_firewalls(state, next, &mut effect).await?;
+        if origin == Origin::Backup {
+            for v1::ResourceChange { resource, impacts, .. } in &effect.changes {
+                let further = impacts
+                    .iter()
+                    .filter(|it| !it.vms.is_empty() && !it.disconnects)
+                    .map(|it| warning_about(resource, &it.text, &it.vms));
+                let further = Vec::from_iter(
+                    further.filter(|new| !effect.warnings.iter().any(|it| new.starts_with(it))),
+                );
+                effect.warnings.extend(further);
+            }
+        }
+        self.add_firewalls(state, next, origin, &mut effect).await?;
         Ok(effect)
     }
 
@@ -57,6 +82,7 @@ impl Reader {
             effect.warnings.extend(slowdown::warning(state, next, plan));
             effect.warnings.extend(paths::kept_roles(state, next, plan));
             effect.warnings.extend(undo::left_open(state, next, &leading.lanes));
+            effect.warnings.extend(hosts::reconnected(state, next, leading));
             gateways::add_warnings(state, next, &leading.evidence, &mut effect);
             let losses = path_losses(state, next, &leading.evidence, &self.timeouts);
             if !losses.is_empty() {
@@ -64,6 +90,7 @@ impl Reader {
             }
         }
         effect.warnings.extend(offload::warning(state, next));
+        effect.warnings.extend(hosts::none_encrypts(state, next));
         let moves = Moves::between(state, next);
         for mut change in changes {
             if let Some(exposure) = change.exposure.take() {
@@ -152,7 +179,11 @@ impl Reader {
     }
 }
 
-fn warning_about<'a>(resource: &Resource, text: &str, vms: impl IntoIterator<Item = &'a String>) -> String {
+fn warning_about<'a>(
+    resource: &impl Display,
+    text: &str,
+    vms: impl IntoIterator<Item = &'a String>,
+) -> String {
     let vms = Listing::from_iter(vms);
     let colon = if vms.is_empty() { "" } else { ": " };
     format!("{resource}: {text}{colon}{vms}").replace(char::is_control, " ")

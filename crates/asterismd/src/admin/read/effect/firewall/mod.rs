@@ -1,6 +1,7 @@
 //! What a change of a firewall does to VMs.
 
 mod losses;
+mod reach;
 #[cfg(test)]
 mod tests;
 
@@ -11,13 +12,13 @@ use asterism_firewall::advice;
 use asterism_model::{
     Listing, NetworkId, NetworkState, PrivateNetwork,
     config::Resource,
-    firewall::{Admission, Firewall, FirewallMode},
+    firewall::{Admission, FailMode, Firewall, FirewallMode},
 };
 use asterism_planner::vms::MemberTracker;
 use futures::future::join_all;
 
-pub use self::losses::may_lose;
-use super::{Index, warning_about};
+use self::reach::{Opening, Reach};
+use super::{Index, Origin, warning_about};
 use crate::{
     admin::read::{Reader, firewall::Recorded, require_leading},
     base::busy::run_blocking,
@@ -29,6 +30,9 @@ struct Changed<'a> {
     /// `None` for a new network.
     old: Option<&'a PrivateNetwork>,
     new: &'a PrivateNetwork,
+    /// The new firewall. A backup has older members, so this has those of the old one.
+    firewall: Option<Firewall>,
+    origin: Origin,
 }
 
 impl Reader {
@@ -37,24 +41,34 @@ impl Reader {
         &self,
         state: &NetworkState,
         next: &NetworkState,
+        origin: Origin,
         effect: &mut v1::AppliedConfiguration,
     ) -> Result<(), ApiError> {
         effect.warnings.extend(opened_bridges(state, next));
-        let all = next.networks().values().map(|new| Changed { old: state.networks().get(&new.id), new });
-        let changed =
-            Vec::from_iter(all.filter(|it| it.old.and_then(PrivateNetwork::policy) != it.new.policy()));
+        let all = next.networks().values().map(|new| (state.networks().get(&new.id), new));
+        let changed = all.filter(|(old, new)| old.and_then(PrivateNetwork::policy) != new.policy());
+        let changed = Vec::from_iter(changed.map(|(old, new)| Changed::of(old, new, origin)));
         if changed.is_empty() {
             return Ok(());
         }
         let shown = self.view.borrow().clone();
         let leading = require_leading(&shown)?;
-        let records = join_all(Vec::from_iter(changed.iter().map(|it| it.records(state, leading)))).await;
+        let reaches = run_blocking(|| Vec::from_iter(changed.iter().map(Changed::reach)));
+        let records =
+            changed.iter().zip(&reaches).map(|(it, reach)| it.records(state, leading, reach.as_ref()));
+        let records = join_all(Vec::from_iter(records)).await;
         run_blocking(|| {
             let index = Index::of(state, leading);
             let is_first = changed.iter().any(|it| it.firewalls()[0].is_none());
             let first = if is_first { self.with_first_members(next, leading) } else { BTreeMap::new() };
-            for (change, recorded) in changed.iter().zip(records) {
-                change.add_to(effect, &index, recorded, first.get(&change.new.id));
+            let mut impacts = BTreeMap::new();
+            for ((change, reach), recorded) in changed.iter().zip(&reaches).zip(records) {
+                let found =
+                    change.add_to(effect, &index, reach.as_ref(), recorded, first.get(&change.new.id));
+                impacts.insert(Resource::Network(change.new.name.clone()).to_string(), found);
+            }
+            for change in &mut effect.changes {
+                change.impacts.extend(impacts.remove(&change.resource).into_iter().flatten());
             }
         });
         Ok(())
@@ -82,9 +96,30 @@ impl Reader {
     }
 }
 
-impl Changed<'_> {
+impl<'a> Changed<'a> {
+    fn of(old: Option<&'a PrivateNetwork>, new: &'a PrivateNetwork, origin: Origin) -> Self {
+        let mut firewall = new.firewall.clone();
+        if let Some((firewall, old)) = firewall.as_mut().zip(old.and_then(|it| it.firewall.as_ref())) {
+            firewall.members = old.members.clone();
+        }
+        Self { old, new, firewall, origin }
+    }
+
+    /// Whether a gateway or a router leads to other machines, before or after the change.
+    fn has_outside(&self) -> bool {
+        let mut both = self.old.into_iter().chain([self.new]);
+        both.any(|it| it.gateway.is_some() || it.policy().is_some_and(|policy| !policy.routers.is_empty()))
+    }
+
+    /// What the rules open and close. Another mode changes that for all VMs, and has its own texts.
+    fn reach(&self) -> Option<Reach<'_>> {
+        let ([old, new], [before, after]) = (self.firewalls(), self.modes());
+        let is_compared = after != FirewallMode::Off && (before == after || before == FirewallMode::Audit);
+        old.zip(new).filter(|_| is_compared).map(|(old, new)| Reach::of(old, new, self.has_outside()))
+    }
+
     fn firewalls(&self) -> [Option<&Firewall>; 2] {
-        [self.old.and_then(|it| it.firewall.as_ref()), self.new.firewall.as_ref()]
+        [self.old.and_then(|it| it.firewall.as_ref()), self.firewall.as_ref()]
     }
 
     fn modes(&self) -> [FirewallMode; 2] {
@@ -92,24 +127,29 @@ impl Changed<'_> {
     }
 
     /// Asks the switches only if traffic that passes now may be refused, so that other changes stay fast.
-    async fn records(&self, state: &NetworkState, leading: &LeadingView) -> Option<Recorded> {
-        let [old, new] = self.firewalls();
-        let (old, new) = (old?, new?);
+    async fn records(
+        &self,
+        state: &NetworkState,
+        leading: &LeadingView,
+        reach: Option<&Reach<'_>>,
+    ) -> Option<Recorded> {
         let is_needed = match self.modes() {
             [FirewallMode::Audit, FirewallMode::Enforce] => true,
-            [FirewallMode::Enforce, FirewallMode::Enforce] => run_blocking(|| losses::may_lose(old, new)),
+            [FirewallMode::Enforce, FirewallMode::Enforce] => reach.is_some_and(Reach::has_losses),
             _ => false,
         };
         if is_needed { Some(Recorded::read(state, leading, self.new.id).await) } else { None }
     }
 
+    /// Adds the warnings and the reasons to ask, and returns the impacts.
     fn add_to(
         &self,
         effect: &mut v1::AppliedConfiguration,
         index: &Index<'_>,
+        reach: Option<&Reach<'_>>,
         recorded: Option<Recorded>,
         first: Option<&Firewall>,
-    ) {
+    ) -> Vec<v1::VmImpact> {
         let ([old, new], [before, after]) = (self.firewalls(), self.modes());
         let resource = Resource::Network(self.new.name.clone());
         let found = index.running(self.new.id, |_| true);
@@ -136,16 +176,23 @@ impl Changed<'_> {
         effect.ends_firewall |= new.is_none();
         if let (Some(old), Some(new), Some(recorded)) = (old, new, recorded) {
             impacts.extend(losses::impacts(old, new, &recorded));
+            impacts.extend(reach.iter().flat_map(|reach| reach.losses(&recorded)));
             effect.disconnects |= !recorded.gaps.is_empty();
             warnings.extend(recorded.gaps);
         }
         effect.disconnects |= impacts.iter().any(|it| it.disconnects);
         effect.warnings.extend(impacts.iter().map(|it| warning_about(&resource, &it.text, &it.vms)));
         effect.warnings.extend(warnings.iter().map(|text| warning_about(&resource, text, [])));
-        let resource = resource.to_string();
-        if let Some(change) = effect.changes.iter_mut().find(|it| it.resource == resource) {
-            change.impacts.extend(impacts);
+        for Opening { mut impact, is_spelled_out } in reach.iter().flat_map(|reach| reach.openings()) {
+            if after == FirewallMode::Audit {
+                impact.text.insert_str(0, "once the rules are enforced, ");
+            }
+            if !is_spelled_out || self.origin == Origin::Backup {
+                effect.warnings.push(warning_about(&resource, &impact.text, &impact.vms));
+            }
+            impacts.push(impact);
         }
+        impacts
     }
 
     fn pause(&self) -> Option<&'static str> {
@@ -177,7 +224,16 @@ impl Changed<'_> {
         warnings
             .extend((!selectors.is_empty()).then(|| format!("no VM of this network matches {selectors}")));
         let earlier = old.filter(|_| !begins).map(|it| &**it.policy());
-        warnings.extend(first.or(new).into_iter().flat_map(|it| advice(it, earlier)));
+        warnings.extend(first.or(new).into_iter().flat_map(|it| advice(it, earlier, self.has_outside())));
+        let has_limits = |it: Option<&Firewall>| it.is_some_and(|it| it.policy().limits.is_some());
+        if after != FirewallMode::Off && has_limits(new) && (begins || !has_limits(old)) {
+            let is_closed = new.is_some_and(|it| it.policy().fail == FailMode::Closed);
+            warnings.push(format!(
+                "with limits, a switch loses the rules at `ovs-ctl restart` or `systemctl reload ovs-vswitchd`; until \
+                a leader has written them again, its VMs {}",
+                if is_closed { "are cut off" } else { "reach each other unfiltered" }
+            ));
+        }
         warnings
     }
 }

@@ -1,13 +1,13 @@
-//! Holds the predicted losses against the evaluator.
+//! The texts about what a change of a firewall opens and closes.
 
-use asterism_firewall::{Attempt, End, Policy, Refused, Traffic};
+use asterism_firewall::{Attempt, End, Refused, Traffic};
 use asterism_model::{
     HostId,
     firewall::{Firewall, Mac, Member},
 };
 use serde_json::json;
 
-use super::{Recorded, losses};
+use super::{Reach, Recorded, losses};
 
 const WEB: Mac = Mac([2, 0, 0, 0, 0, 1]);
 const DB: Mac = Mac([2, 0, 0, 0, 0, 2]);
@@ -31,30 +31,6 @@ fn attempt(ends: [Mac; 2], port: u16) -> Attempt {
 }
 
 #[test]
-fn no_lost_connection_is_overlooked() {
-    let some = [SQL, "sql allow any any", "sql deny g tcp/22"];
-    let others = ["x deny g tcp", "x deny any tcp/22", "x allow vm:db tcp/22"];
-    let pairs = some.into_iter().flat_map(|a| others.map(|b| [vec![a, b], vec![b, a]])).flatten();
-    let attempts = [22, 80, 5432].map(|port| [[WEB, DB], [DB, WEB]].map(|ends| attempt(ends, port))).concat();
-    let mut all = Vec::new();
-    for rules in pairs.chain(some.into_iter().chain(others).map(|it| vec![it])) {
-        for (default, vms) in [("allow", 1), ("allow", 2), ("deny", 1), ("deny", 2)] {
-            let firewall = firewall("enforce", default, &["vm:web", "vm:db"][..vms], &rules);
-            let allowed =
-                Vec::from_iter(attempts.iter().map(|it| Policy::of(&firewall).evaluate(it).allowed));
-            all.push((firewall, allowed));
-        }
-    }
-    for (old, before) in &all {
-        assert!(!losses::may_lose(old, old), "{old:?}");
-        for (new, after) in &all {
-            let loses = before.iter().zip(after).any(|(before, after)| *before && !after);
-            assert!(!loses || losses::may_lose(old, new), "{old:?}\n{new:?}");
-        }
-    }
-}
-
-#[test]
 fn harmless_changes_predict_no_loss() {
     let old = firewall("enforce", "deny", &["vm:web"], &[SQL]);
     for rules in [
@@ -62,30 +38,72 @@ fn harmless_changes_predict_no_loss() {
         ["x deny any tcp/22", SQL],
         [SQL, "x deny any any"],
     ] {
-        assert!(
-            !losses::may_lose(&old, &firewall("enforce", "deny", &["vm:web", "vm:db"], &rules)),
-            "{rules:?}"
-        );
+        let new = firewall("enforce", "deny", &["vm:web", "vm:db"], &rules);
+        assert!(!Reach::of(&old, &new, true).has_losses(), "{rules:?}");
+        assert!(!new.policy().may_be_stricter_than(Some(old.policy())), "{rules:?}");
     }
 }
 
 #[test]
 fn recorded_connections_are_named_if_they_pass_now_and_not_afterwards() {
-    let refused = [22, 5432]
-        .map(|port| (HostId(1), Refused { attempt: attempt([WEB, DB], port), age_s: 1, packets: 1 }));
+    let refused = [22, 5432].map(|port| {
+        (HostId(1), Refused { attempt: attempt([WEB, DB], port), is_answer: false, age_s: 1, packets: 1 })
+    });
     let hits = [("sql".parse().unwrap(), 7)].into();
     let recorded = Recorded { refused: refused.into(), hits, ..Recorded::default() };
     let texts = |mode, rules: &[&str]| {
         let (old, new) =
             (firewall(mode, "deny", &["vm:web"], &[SQL]), firewall("enforce", "deny", &["vm:web"], rules));
-        Vec::from_iter(losses::impacts(&old, &new, &recorded).into_iter().map(|it| it.text))
+        let all = [losses::impacts(&old, &new, &recorded), Reach::of(&old, &new, false).losses(&recorded)];
+        Vec::from_iter(all.into_iter().flatten().map(|it| it.text))
     };
     assert_eq!(texts("audit", &[SQL]), ["recorded connections will be refused (web -> db tcp/22)"]);
     assert_eq!(
         texts("enforce", &[]),
         [
             "recorded connections will be refused (web -> db tcp/5432)",
-            "connections may be refused that are now allowed by rule sql (7 hits)"
+            "connections may be refused that are now allowed by rule sql (7 hits), namely web -> db tcp/5432"
         ]
     );
+}
+
+#[test]
+fn an_opening_is_spelled_out_only_by_a_rule_that_names_its_vms() {
+    let rule = |name, action, to, port| json!({"name": name, "action": action, "from": "any", "to": to, "ports": [port]});
+    let (out, ssh) = (rule("out", "allow", "0.0.0.0/0", "any"), rule("ssh", "allow", "g", "tcp/22"));
+    let policy = json!({"mode": "enforce", "default": "deny", "groups": {"g": ["vm:web"]},
+        "rules": [rule("smtp", "deny", "any", "tcp/25"), out, ssh]});
+    let with = |key: &str, value| {
+        let mut policy = policy.clone();
+        policy[key] = value;
+        firewall("off", "deny", &[], &[]).with_policy(serde_json::from_value(policy).unwrap())
+    };
+    let changes = [
+        ("addresses", json!({"vm:db": ["192.168.7.2"]})),
+        ("groups", json!({"g": ["vm:web", "vm:db"]})),
+        ("rules", json!([out, ssh])),
+        ("rules", json!([policy["rules"][0], rule("out", "allow", "ip:0.0.0.0/0", "any"), ssh])),
+        ("rules", json!([policy["rules"][0], rule("out", "allow", "outside", "any"), ssh])),
+        ("routers", json!(["vm:web"])),
+        ("default", json!("allow")),
+    ];
+    let mut texts = String::new();
+    for (key, value) in changes {
+        let (old, new) = (with("mode", json!("enforce")), with(key, value));
+        for opening in Reach::of(&old, &new, true).openings() {
+            let warning = if opening.is_spelled_out { "" } else { "warning: " };
+            texts += &format!("{key}: {warning}{}\n", opening.impact.text);
+        }
+    }
+    expect_test::expect![[r#"
+        addresses: warning: connections become allowed by rule out (web, outside -> db any but tcp/25)
+        groups: warning: connections become allowed by rule ssh (web, outside -> db tcp/22)
+        rules: warning: connections become allowed by rule out (db, web -> 0.0.0.0/0 outside tcp/25)
+        rules: warning: connections become allowed by rule out (db, outside -> web any but tcp/22 tcp/25; web, outside -> db any but tcp/25)
+        rules: connections become allowed by rule out (db, web -> outside any but tcp/25)
+        routers: warning: connections become allowed by rule out (db, outside -> web any but tcp/22 tcp/25)
+        routers: connections become allowed by the rights of routers (0.0.0.0/0 outside -> web udp/67; db, outside -> web udp/67 udp/547; web -> 0.0.0.0/0 outside udp/68; web -> db, outside udp/68 udp/546; outside -> web vrrp)
+        routers: VMs may send from further addresses, and get what the rules allow to these
+        default: connections become allowed by the default (db, outside -> web any but tcp/22 tcp/25; db, web, outside -> db, outside any but tcp/25)
+    "#]].assert_eq(&texts);
 }

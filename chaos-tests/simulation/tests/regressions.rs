@@ -84,6 +84,13 @@ fn a_restored_network_does_not_get_the_vni_of_its_former_trunk() {
     assert_kept_after(453, &["tunnels: Some(Shared)", "UpdateNetwork", "DeleteNetwork", "RestoreNetwork"]);
 }
 
+/// While a site is cut, a VM starts and stops there. It then starts at another site, and stays idle.
+#[test]
+fn a_port_that_no_picture_showed_needs_no_flush() {
+    let cause = ["vm82 of n1 gets a port on p2/h4", "vm82 loses its port", "vm82 of n1 gets a port on p3/h2"];
+    assert_kept_after(1799087587380906, &cause);
+}
+
 /// Seeds and faults as the shrunk failure named them. The faults are listed, since a seed gives other ones
 /// when there are more kinds.
 #[test]

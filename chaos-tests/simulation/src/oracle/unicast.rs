@@ -2,7 +2,8 @@
 //! right. So whenever a network has rested for the time of a repair, a unicast frame must reach each VM from
 //! each switch whose broadcasts reach it. The site's switch is one of them.
 //!
-//! The one excuse is a limit in GATEWAY: the site's switch is wrong about a VM that nothing can announce.
+//! Two documented limits are excused. The site's switch is wrong about a VM that nothing can announce
+//! (GATEWAY). A VM's port comes and goes between two pictures, so the leader never sees it (FAILURES).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,6 +34,8 @@ pub struct Unicast {
     /// The networks that have changed since their last check.
     repairs: BTreeMap<NetworkId, Repair>,
     epoch: u64,
+    /// The VMs that have run at a port that no leader has seen.
+    pub(crate) unseen_vms: BTreeSet<Mac>,
 }
 
 #[derive(Default)]
@@ -96,9 +99,7 @@ impl World {
                 continue;
             }
             for mac in macs {
-                if !can_be_announced(&self.segments[&network], mac) {
-                    self.excuse_site(network, mac);
-                }
+                self.excuse(network, mac);
                 let verdict = self.probe(network, mac);
                 self.judge("unicast", verdict);
                 // Only a learned address can become wrong, so most VMs answer.
@@ -134,10 +135,17 @@ impl World {
         Ok(())
     }
 
-    fn excuse_site(&mut self, network: NetworkId, mac: Mac) {
+    fn excuse(&mut self, network: NetworkId, mac: Mac) {
         let segment = self.segments.entry(network).or_default();
-        for switch in wrong_switches(segment, mac).into_iter().filter(|switch| switch.machine().is_none()) {
-            self.tally.count("addresses excused: nothing can announce the VM");
+        let is_announced = can_be_announced(segment, mac);
+        for switch in wrong_switches(segment, mac) {
+            if !is_announced && switch.machine().is_none() {
+                self.tally.count("addresses excused: nothing can announce the VM");
+            } else if self.oracles.unicast.unseen_vms.contains(&mac) {
+                self.tally.count("addresses excused: no picture showed the VM's port");
+            } else {
+                continue;
+            }
             segment.learned.remove(&(switch, mac));
         }
     }

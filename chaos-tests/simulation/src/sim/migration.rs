@@ -52,6 +52,9 @@ impl World {
             self.continue_later(network, mac, Migration::Copying { to }, overlap);
         } else if runs || self.has_lost(to, vm.machine, network) {
             self.send_last_frame(network, mac);
+            if self.is_port_unshown(vm.machine, mac) {
+                self.oracles.unicast.unseen_vms.insert(mac);
+            }
             self.remove_port(vm.machine, mac);
             let stopped = self.rng.frames.millis(0, 2_000);
             self.later(stopped, SimEvent::Restarts(network, mac, Vm { machine: to, ..vm }));

@@ -10,6 +10,7 @@ use asterism_planner::{Event, paths::PathNews, reconciler::ClaimOutcome};
 
 use super::{
     Breakage, Time,
+    ethernet::Mac,
     replica::Message,
     world::{SimEvent, World},
 };
@@ -33,6 +34,8 @@ pub struct Session {
     late: BTreeSet<u64>,
     is_show_due: bool,
     was_shown: bool,
+    /// The VMs that got a port on the machine since this connection's last picture.
+    unshown_ports: BTreeSet<Mac>,
     last_show: Time,
     last_order: Time,
     failures: u32,
@@ -77,6 +80,7 @@ impl World {
             late: BTreeSet::new(),
             is_show_due: false,
             was_shown: false,
+            unshown_ports: BTreeSet::new(),
             last_show: self.now,
             last_order: self.now,
             failures: 0,
@@ -194,6 +198,7 @@ impl World {
         session.is_up = false;
         session.is_show_due = false;
         session.late.clear();
+        session.unshown_ports.clear();
         let (replica, generation) = (session.replica, session.generation);
         self.tally.count("sessions lost");
         let waiting: Vec<u64> = self
@@ -218,6 +223,19 @@ impl World {
     pub fn sessions_to(&self, machine: usize) -> Vec<u64> {
         let its = self.sessions.iter().filter(|(_, session)| session.machine == Some(machine));
         its.map(|(id, _)| *id).collect()
+    }
+
+    pub(super) fn note_new_port(&mut self, machine: usize, mac: Mac) {
+        let sessions = self.sessions.values_mut().filter(|it| it.machine == Some(machine));
+        for session in sessions.filter(|it| it.is_up && it.was_shown) {
+            session.unshown_ports.insert(mac);
+        }
+    }
+
+    /// Whether the connections to a machine have lasted since a VM got its port, and none has shown the port.
+    pub(super) fn is_port_unshown(&self, machine: usize, mac: Mac) -> bool {
+        let mut sessions = self.sessions.values().filter(|it| it.machine == Some(machine)).peekable();
+        sessions.peek().is_some() && sessions.all(|it| it.unshown_ports.contains(&mac))
     }
 
     /// The server has ended: its connections break.
@@ -421,6 +439,7 @@ impl World {
         let (replica, generation, host) = (session.replica, session.generation, session.host);
         let Some(session) = self.sessions.get_mut(&id) else { return };
         session.is_show_due = false;
+        session.unshown_ports.clear();
         let was_shown = std::mem::replace(&mut session.was_shown, true);
         if self.broken == Some(Breakage::OldPictures) && was_shown {
             return;

@@ -130,6 +130,7 @@ impl World {
             vm: if vm.has_id { mac.to_string() } else { String::new() },
             ..ObservedGuest::default()
         };
+        self.note_new_port(machine, mac);
         self.edit_guests(machine, row, |bridge| {
             bridge.guests.insert(port_name(mac), guest);
             bridge.foreign_ports += 1;

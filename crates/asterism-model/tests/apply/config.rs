@@ -1,7 +1,7 @@
 //! Declarative configuration: export, plan, and the batch that the state applies.
 
 use asterism_model::{
-    Command, NetworkState, Operation, Refusal, Reply,
+    Command, FeatureLevel, NetworkState, Operation, Refusal, Reply,
     config::{
         Configuration, Identity, Precondition, Prune, Request, Resource, ShapeConfig, TestedAccess, plan,
     },
@@ -336,7 +336,7 @@ proptest! {
     fn any_configuration_is_reached_or_refused_as_a_whole(from in reachable_state(), to in reachable_state(), force: bool) {
         if from.cluster().is_some() {
             let mut world = World { state: from };
-            run(&mut world, "level 5");
+            run(&mut world, &format!("level {}", FeatureLevel::HIGHEST));
             let request = Request { wanted: Configuration::of(&to), prune: Prune::Unlimited, force, ..Request::default() };
             if apply(&mut world, &request).is_ok() {
                 prop_assert!(plan(&world.state, &request).unwrap().batch.is_empty());

@@ -91,6 +91,13 @@ fn a_port_that_no_picture_showed_needs_no_flush() {
     assert_kept_after(1799087587380906, &cause);
 }
 
+/// A move to the preferred host begins just after its site is cut off, and is given up.
+#[test]
+fn the_standby_of_an_abandoned_move_may_go_when_its_site_returns() {
+    let cause = ["site-cut", "standby: Some(h7), next: Some", "standby: Some(h7), next: None"];
+    assert_kept_after(1799090569647156, &cause);
+}
+
 /// Seeds and faults as the shrunk failure named them. The faults are listed, since a seed gives other ones
 /// when there are more kinds.
 #[test]

@@ -3,7 +3,7 @@
 //! Other faults and operators have the same effects. So this is checked only in runs without other faults,
 //! whose operators stop early, and only if the cluster has converged before the first fault.
 
-use asterism_model::{Cause, NetworkState};
+use asterism_model::{Cause, NetworkState, Resilience};
 
 use crate::sim::{Time, world::World};
 
@@ -31,6 +31,8 @@ impl World {
 /// Compares two consecutive states.
 pub fn undisturbed(before: &NetworkState, after: &NetworkState) -> Result<(), String> {
     for (network, topology) in before.topologies() {
+        let is_single =
+            after.network_or_trunk(*network).is_some_and(|it| it.resilience == Resilience::Single);
         for (pool, old) in &topology.stars {
             let Some(new) = after.topologies().get(network).and_then(|it| it.stars.get(pool)) else {
                 continue;
@@ -39,7 +41,10 @@ pub fn undisturbed(before: &NetworkState, after: &NetworkState) -> Result<(), St
             let is_planned = old.next.or(new.next).is_some()
                 || old.drained.is_some()
                 || old.center != new.center && new.center.cause == Cause::Preferred;
-            if !is_planned && (old.center.holder, old.standby) != (new.center.holder, new.standby) {
+            // `single` has a standby only for a move. If the move is given up, the standby goes later.
+            let keeps_standby = old.standby == new.standby || is_single && new.standby.is_none();
+            let keeps_roles = old.center.holder == new.center.holder && keeps_standby;
+            if !is_planned && !keeps_roles {
                 return Err(format!("{network} changed its star in {pool}: {old:?} to {new:?}"));
             }
         }

@@ -9,6 +9,7 @@
 #![allow(clippy::unwrap_used)]
 
 pub mod broadcast;
+pub mod dhcp;
 pub mod fabric;
 pub mod host;
 pub mod layers;

@@ -42,7 +42,7 @@ pub use changes::{apply, config};
 pub use state::{
     cluster::{caller, clocks, level, membership, secret, session, settings},
     invariant,
-    networks::{adoption, encryption, exclusions, firewall, left_out, network, topology, unseen},
+    networks::{addresses, adoption, encryption, exclusions, firewall, left_out, network, topology, unseen},
     pools::{inventory, pool, pool_report, xapi},
     records::{alarms, audit, event, history, host_record, role_text},
     requests::{command, refusal},

@@ -14,6 +14,7 @@ const OURS: &[(&str, &[&str])] = &[
     ("asterism-recording", &["asterism-model", "asterism-planner"]),
     ("asterism-openflow", &[]),
     ("asterism-firewall", &["asterism-model", "asterism-openflow"]),
+    ("asterism-dhcp", &["asterism-model"]),
     ("asterism-file", &[]),
     ("asterism-deadline", &[]),
     ("asterism-pki", &["asterism-file", "asterism-model"]),
@@ -25,7 +26,8 @@ const OURS: &[(&str, &[&str])] = &[
     ("asterism-client", &["asterism-api", "asterism-file", "asterism-model", "asterism-pki"]),
     ("asterism-http", &["asterism-api", "asterism-model", "asterism-client"]),
     ("asterism-xapi-sim", &[]),
-    ("asterism-simulation", &["asterism-model", "asterism-planner", TESTKIT]),
+    // The simulation uses asterism-dhcp in tests only.
+    ("asterism-simulation", &["asterism-dhcp", "asterism-model", "asterism-planner", TESTKIT]),
     (
         "asterism-chaos",
         &[
@@ -49,6 +51,7 @@ const OURS: &[(&str, &[&str])] = &[
             "asterism-api",
             "asterism-client",
             "asterism-deadline",
+            "asterism-dhcp",
             "asterism-file",
             "asterism-firewall",
             "asterism-http",
@@ -109,7 +112,9 @@ const IMPURE_WORDS: &[(&str, &str)] = &[
 
 #[test]
 fn the_pure_crates_know_no_io_no_time_and_no_chance() {
-    for name in ["asterism-model", "asterism-planner", "asterism-openflow", "asterism-firewall"] {
+    for name in
+        ["asterism-model", "asterism-planner", "asterism-openflow", "asterism-firewall", "asterism-dhcp"]
+    {
         let manifest = Manifest::read(name);
         for (kind, dependency) in manifest.all() {
             let is_allowed = is_ours(&dependency)
@@ -127,7 +132,9 @@ fn the_pure_crates_know_no_io_no_time_and_no_chance() {
 
 #[test]
 fn the_pure_crates_use_no_impure_part_of_the_standard_library() {
-    for name in ["asterism-model", "asterism-planner", "asterism-openflow", "asterism-firewall"] {
+    for name in
+        ["asterism-model", "asterism-planner", "asterism-openflow", "asterism-firewall", "asterism-dhcp"]
+    {
         let mut files = tidy::sources();
         files.retain(|file| file.path.starts_with(&format!("crates/{name}/src/")));
         assert!(!files.is_empty());

@@ -360,6 +360,7 @@ async fn make_large(cluster: &Cluster) -> u64 {
 fn create_network(name: &str) -> Operation {
     let attachment = PoolAttachmentSpec { transport: "t".parse().unwrap(), preferred_host: None };
     Operation::CreateNetwork(NetworkSpec {
+        subnet: None,
         shape: Default::default(),
         name: name.parse().unwrap(),
         encapsulation: Encapsulation::Vxlan,

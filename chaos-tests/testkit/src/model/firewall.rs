@@ -7,14 +7,15 @@ use asterism_model::{
 
 use super::script::parse_as;
 
-/// `mode=enforce`, `default=allow`, `fail=closed`, `remove`, `group=web,tag:web`, `allow=NAME,FROM,TO,PORTS`,
-/// `deny=...`, `drop=RULE`
+/// `mode=enforce`, `default=allow`, `fail=closed`, `assigned=true`, `remove`, `group=web,tag:web`,
+/// `allow=NAME,FROM,TO,PORTS`, `deny=...`, `drop=RULE`
 pub(super) fn change(network: &str, words: &[&str]) -> Operation {
     let edits = words.iter().map(|word| match Vec::from_iter(word.split(['=', ',']))[..] {
         ["remove"] => Edit::Remove,
         ["mode", mode] => Edit::Mode(parse_as(mode)),
         ["default", action] => Edit::Default(parse_as(action)),
         ["fail", mode] => Edit::Fail(parse_as(mode)),
+        ["assigned", holds] => Edit::AssignedAddresses(parse_as(holds)),
         ["drop", rule] => Edit::RemoveRule(parse_as(rule)),
         ["group", name, ref selectors @ ..] => Edit::SetGroup {
             name: parse_as(name),

@@ -7,6 +7,7 @@ pub mod generate;
 pub mod render;
 pub mod run;
 pub mod script;
+mod subnet;
 pub mod xapi;
 
 pub use run::{World, state, transcript};

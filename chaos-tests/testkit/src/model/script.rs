@@ -11,6 +11,7 @@
 //! update n set=p2:san remove=p1 host=p2:b host=p1:- prefer=p2 prefer=- mtu=1400 detection=normal shape=mesh
 //! network n p1 gateway=p1:site:120 | update n gateway=p1:site:120:clear | update n gateway=-
 //! network n p1 tunnels=shared | update n tunnels=own | settings default-tunnels=shared
+//! network n p1 subnet=192.168.7.0/24 | update n pin=vm:db@192.168.7.2 | update n subnet=- (more in `subnet.rs`)
 //! invite c4 10.0.0.4:7400 [learner] [replaces=c1] | join c4 | retire c4 | drain-node c1 | undrain-node c1
 //! renew c3 10.0.0.3:7400 | readmit c3 DIRECTORY
 //! batch JSON (its stored form)
@@ -41,7 +42,7 @@ use asterism_model::{
     TransportName, TunnelMode, Uplinks, Vni, Wiring,
 };
 
-use super::{adopted_network, xapi};
+use super::{adopted_network, subnet, xapi};
 
 /// The transport that scripts mean when they name none.
 pub const LAN: &str = "lan";
@@ -310,6 +311,7 @@ fn parse_network(name: &str, words: &[&str]) -> NetworkSpec {
         description: String::new(),
         gateway: option(words, "gateway").and_then(parse_gateway),
         tunnels: option(words, "tunnels").map(parse_tunnels),
+        subnet: subnet::change(words).flatten().map(|it| it.applied_to(None).expect("a prefix").into()),
     }
 }
 
@@ -348,6 +350,7 @@ fn parse_change(words: &[&str]) -> NetworkChange {
         description: None,
         gateway: option(words, "gateway").map(parse_gateway),
         tunnels: option(words, "tunnels").map(parse_tunnels),
+        subnet: subnet::change(words),
     }
 }
 
@@ -466,7 +469,7 @@ fn parse_vni(text: &str) -> Vni {
 }
 
 /// `-` takes something away.
-fn parse_unless_dash(text: &str) -> Option<Name> {
+pub(super) fn parse_unless_dash<T: FromStr>(text: &str) -> Option<T> {
     (text != "-").then(|| parse_as(text))
 }
 
@@ -483,6 +486,6 @@ pub(super) fn option<'a>(words: &[&'a str], key: &str) -> Option<&'a str> {
     all_options(words, key).next()
 }
 
-fn all_options<'a>(words: &[&'a str], key: &str) -> impl Iterator<Item = &'a str> {
+pub(super) fn all_options<'a>(words: &[&'a str], key: &str) -> impl Iterator<Item = &'a str> {
     words.iter().filter_map(move |word| word.strip_prefix(key)?.strip_prefix('='))
 }

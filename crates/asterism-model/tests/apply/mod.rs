@@ -15,6 +15,7 @@ mod pool;
 mod refusals;
 mod rename;
 mod session;
+mod subnet;
 mod timeline;
 mod transcripts;
 mod trunk;

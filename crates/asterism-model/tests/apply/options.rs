@@ -14,7 +14,7 @@ const LAB: &str = "init lab\nclaim c1\nlevel 7\nkeys secret first\npool p1\npool
     host p2/b 10.0.0.2\nguard h1 present\nguard h2 present\nnetwork n p1 mtu=1400";
 
 /// Each changes one option. Those that are final come with a new network.
-const CHANGES: [&str; 20] = [
+const CHANGES: [&str; 22] = [
     "settings bfd=100",
     "settings mode=read-only",
     "settings auto-extend=true",
@@ -33,6 +33,8 @@ const CHANGES: [&str; 20] = [
     "update n gateway=p1:site:7:clear",
     "update n tunnels=shared",
     "firewall n mode=enforce",
+    "update n subnet=10.7.0.0/24 range=10.7.0.9-10.7.0.99 router=10.7.0.1 dns=10.7.0.1 pin=vm:db@10.7.0.2",
+    "firewall n assigned=true",
     "network fixed p1 vni=77",
     "network gre p1 encap=gre tunnels=shared",
 ];
@@ -48,10 +50,12 @@ fn export(state: &NetworkState) -> Request {
 fn each_allowed_pair_of_options_is_undone_applied_and_restored() {
     let earlier = World::of(LAB).state;
     for (place, first) in CHANGES.iter().enumerate() {
-        for second in CHANGES[place + 1..]
-            .iter()
-            .filter(|second| !(first.contains("mesh") && second.contains("gateway")))
-        {
+        let excludes = |second: &str| {
+            [("mesh", "gateway"), ("gateway", "subnet")]
+                .iter()
+                .any(|it| first.contains(it.0) && second.contains(it.1))
+        };
+        for second in CHANGES[place + 1..].iter().filter(|second| !excludes(second)) {
             let mut world = World { state: earlier.clone() };
             run(&mut world, first);
             run(&mut world, second);

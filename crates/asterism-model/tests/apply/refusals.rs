@@ -272,6 +272,7 @@ fn cases() -> Vec<(String, Refusal)> {
         cases.extend(after("(gateway) ", super::gateway::LAB, &[case]));
     }
     cases.extend(after("(firewall) ", super::firewall::LAB, super::firewall::CASES));
+    cases.extend(after("(subnet) ", super::subnet::LAB, super::subnet::CASES));
     cases.extend(after("(shared) ", super::trunk::LAB, super::trunk::CASES));
     cases.extend(after("(adopted) ", ADOPTED, ADOPTED_CASES));
     let mut encrypting = World::of(ENCRYPTING).state;

@@ -175,6 +175,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ("record_lost_rules", stories::LOST_RULES),
     ("change_firewall_extended", stories::EXTENDED_FIREWALL),
     ("record_members", stories::FIREWALL_MEMBERS),
+    ("update_network_subnet", stories::SUBNET_CHANGE),
     ("release_network", "release n1"),
     ("forget_network", "forget-network n7 epoch=3"),
     (
@@ -213,7 +214,12 @@ struct Kept {
     digest: &'static str,
 }
 
-const STATES: [Kept; 22] = [
+const STATES: [Kept; 23] = [
+    Kept {
+        file: "state_subnets.json",
+        history: || model::World::of(&stories::SUBNETS.join("\n")).state,
+        digest: "5fa3a82baffb72f8d44bfaf42164fcca36742c6999052e068784ed82cb353c3d",
+    },
     Kept {
         file: "state_renamed.json",
         history: || model::World::of(stories::RENAMED).state,

@@ -362,6 +362,19 @@ pub const FILTERED: &[&str] = &[
     "by=alice:operator@10.0.0.9 firewall n2 mode=audit\ndelete n2",
 ];
 
+pub const SUBNET_CHANGE: &str = "update n1 range=- router=10.7.0.1 dns=- pin=vm:db@10.7.0.2 pin=vm:old@-";
+
+/// A subnet with a firewall that holds VMs to it, one without a firewall, and a deleted one.
+pub const SUBNETS: &[&str] = &[
+    "@1000 init lab id=42363\nclaim c1\nlevel 7\npool p1",
+    "network n1 p1 subnet=10.7.0.0/24 range=10.7.0.100-10.7.0.199 dns=9.9.9.9 pin=vm:old@10.7.0.3",
+    "network n2 p1 subnet=10.8.0.0/24\nnetwork n3 p1 subnet=10.9.0.0/24",
+    r#"json {"record_members":{"epoch":1,"networks":{"1":{"02:00:00:00:00:01":{"vm":"db"},"02:00:00:00:00:02":{"vm":"gone"}},"2":{"02:00:00:00:00:03":{"vm":"web"}},"3":{"02:00:00:00:00:04":{"vm":"test"}}},"ready":[1,2,3]}}"#,
+    r#"json {"record_members":{"epoch":1,"networks":{"1":{"02:00:00:00:00:02":null}},"ready":[]}}"#,
+    SUBNET_CHANGE,
+    "firewall n1 assigned=true\ndelete n3",
+];
+
 /// What level 7 adds to firewalls and names.
 pub const RENAMED: &str = r#"
     @1000 init lab id=42362

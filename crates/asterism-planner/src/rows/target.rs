@@ -110,10 +110,8 @@ impl<'a> Targets<'a> {
             mtu: network.mtu,
             forwards_bpdus: true,
             trunk: network.trunk,
-            firewall: network
-                .active_firewall()
-                .filter(|_| !network.is_releasing())
-                .map(|it| TargetFirewall { is_secure: it.policy().fails_closed() }),
+            firewall: (network.has_flows() && !network.is_releasing())
+                .then(|| TargetFirewall { is_secure: network.policy().is_some_and(|it| it.fails_closed()) }),
             probes: self.probes(host, network),
             vlans: if ports.iter().any(|port| port.has_patch) {
                 self.vlans(host, network)

@@ -40,6 +40,7 @@ pub fn network_spec() -> impl Strategy<Value = NetworkSpec> {
                 description: String::new(),
                 gateway: None,
                 tunnels,
+                subnet: None,
             }
         })
 }
@@ -72,6 +73,7 @@ pub fn network_change() -> impl Strategy<Value = NetworkChange> {
                 description: None,
                 gateway: None,
                 tunnels,
+                subnet: None,
             }
         })
 }
@@ -94,6 +96,7 @@ pub fn plain_network(network: &str, pools: &[&str]) -> NetworkSpec {
         description: String::new(),
         gateway: None,
         tunnels: None,
+        subnet: None,
     }
 }
 

@@ -124,6 +124,14 @@ kinds! {
     FirewallRefuses: Networks;
     /// The firewall cuts a VM off, since it sends from a MAC or IP address that it may not use.
     FirewallForged: Networks;
+    /// A VM in a network with a subnet gets no address.
+    NoAddress: Networks;
+    /// The leader can't answer the DHCP requests of a host's VMs.
+    NoDhcp: Networks;
+    /// The range of a subnet is nearly full.
+    FewAddresses: Networks;
+    /// Two running VMs use one address of a subnet.
+    DuplicateAddress: Networks;
 
     // The health checks find the rest, and word their remedies themselves.
     NotInitialised: QuorumCritical;
@@ -188,6 +196,11 @@ impl Kind {
                 | Self::FirewallConnections
                 | Self::FirewallForged
         )
+    }
+
+    /// Whether the problem is one of a subnet. Such a problem never concerns tunnels either.
+    pub fn is_about_subnet(self) -> bool {
+        matches!(self, Self::NoAddress | Self::NoDhcp | Self::FewAddresses | Self::DuplicateAddress)
     }
 
     /// Whether test packets detect this kind.

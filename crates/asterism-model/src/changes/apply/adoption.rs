@@ -70,6 +70,7 @@ impl NetworkState {
             preferred_pool: None,
             gateway: None,
             tunnels: None,
+            subnet: None,
             is_encrypted: false,
             authentication: Authentication::default(),
             description: String::new(),
@@ -155,6 +156,12 @@ impl NetworkState {
             let problem =
                 format!("Xen Orchestra can't take it over; run `asterctl firewall delete {name}` first");
             return Err(Refusal::Firewall { network: name.clone(), problem });
+        }
+        if network.subnet().is_some() {
+            let problem = format!(
+                "Xen Orchestra can't take it over; run `asterctl network update {name} --no-subnet` first"
+            );
+            return Err(Refusal::Subnet { network: name.clone(), problem });
         }
         let added = network.pools.iter().filter(|(_, attachment)| attachment.adopted.is_none());
         let added: Vec<Name> = added.map(|(pool, _)| self.pool_name(*pool)).collect();

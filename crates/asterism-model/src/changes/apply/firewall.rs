@@ -20,8 +20,7 @@ impl NetworkState {
             .applied_to(before, self.level)
             .map_err(|problem| Refusal::Firewall { network: network.name.clone(), problem })?;
         if after.as_ref() != before {
-            let firewall = network.firewall.take().unwrap_or_default();
-            network.firewall = after.map(|policy| firewall.with_policy(policy));
+            network.set_policy(after, self.clock);
             network.revision = self.raise_revision();
             self.record_event(EventKind::NetworkUpdated { network: network.name.clone() });
             self.networks.insert(network.id, network);
@@ -29,15 +28,15 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
-    /// Records which VM has each MAC address. The revision stays, since no plan and no row depends on
-    /// members.
+    /// Records which VM has each MAC address, and assigns IP addresses. The revision stays, since no plan and
+    /// no row depends on members.
     pub(super) fn record_members(&mut self, report: &MemberReport) -> ApplyResult {
         self.require_epoch(report.epoch)?;
         let mut moves = Vec::new();
         for (id, changes) in &report.networks {
             let Some(network) = self.networks.get_mut(id) else { continue };
             let name = network.name.clone();
-            let Some(firewall) = network.firewall.as_mut() else { continue };
+            let Some(firewall) = network.member_record_mut() else { continue };
             firewall.is_ready |= report.ready.contains(id);
             for (mac, member) in changes {
                 if let (Some(old), Some(new)) = (firewall.members.remove(mac), member)
@@ -50,6 +49,7 @@ impl NetworkState {
                     firewall.members.insert(*mac, member.clone());
                 }
             }
+            network.assign_addresses(self.clock);
         }
         if self.level >= FeatureLevel::FIREWALL_EVENTS {
             moves.into_iter().for_each(|event| self.record_event(event));

@@ -1,11 +1,8 @@
 //! Networks are created, updated and deleted.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::{IpAddr, Ipv6Addr},
-};
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::{ApplyResult, exhausted};
+use super::{ApplyResult, exhausted, subnet::change_subnet};
 use crate::{
     base::{
         id::{HostId, NetworkId, PoolId},
@@ -16,15 +13,13 @@ use crate::{
         NetworkState,
         cluster::level::FeatureLevel,
         networks::{
+            addresses::Addresses,
             exclusions::{CheckedPart, NetworkOption},
             network::{PoolAttachment, PrivateNetwork, Shape, Vni},
             topology::Topology,
             trunk::{self, TunnelMode},
         },
-        pools::{
-            pool::{ETHERNET_MTU, Host, Transport},
-            xapi::Management,
-        },
+        pools::{pool::Host, xapi::Management},
         records::event::EventKind,
         requests::{
             command::{Effect, HostRef, NetworkChange, NetworkSpec, PoolAttachmentSpec},
@@ -83,6 +78,7 @@ impl NetworkState {
             trunk: None,
             vni_number: None,
             firewall: None,
+            addresses: Addresses::new(spec.subnet.as_deref().cloned()),
             revision: self.revision.saturating_add(1),
         };
         if spec.tunnels.is_none() && self.can_share(&network) {
@@ -96,6 +92,7 @@ impl NetworkState {
         self.check_pools(&network)?;
         self.check_shape(None, &network)?;
         self.check_gateway(None, &network)?;
+        self.admit_subnet(&mut network)?;
         self.check_encryption(&network)?;
         self.check_fit(&network, self.hosts_in(&network))?;
         network.mtu = spec.mtu.unwrap_or_else(|| self.largest_mtu(&network));
@@ -143,6 +140,9 @@ impl NetworkState {
         if let Some(gateway) = &change.gateway {
             network.gateway.clone_from(gateway);
         }
+        if let Some(subnet) = &change.subnet {
+            change_subnet(&mut network, subnet.as_deref())?;
+        }
         for pool in &change.remove_pools.iter().collect::<BTreeSet<_>>() {
             if change.set_pools.contains_key(*pool) {
                 return Err(Refusal::PoolSetAndRemoved { pool: (*pool).clone() });
@@ -176,6 +176,7 @@ impl NetworkState {
         self.check_pools(&network)?;
         self.check_shape(Some(before), &network)?;
         self.check_gateway(Some(before), &network)?;
+        self.admit_subnet(&mut network)?;
         self.check_encryption(&network)?;
         self.check_fit(&network, self.hosts_in(&network))?;
         network.revision = self.raise_revision();
@@ -243,81 +244,6 @@ impl NetworkState {
                 xapi.has_carried = true;
             }
         }
-    }
-
-    /// Checks that these hosts can carry the network together: each has the transport, with its own address,
-    /// the same IP version, and a sufficient MTU.
-    pub(crate) fn check_fit<'a>(
-        &self,
-        network: &PrivateNetwork,
-        hosts: impl Iterator<Item = &'a Host>,
-    ) -> Result<(), Refusal> {
-        if network.mtu < MIN_MTU {
-            return Err(Refusal::MtuTooSmall { mtu: network.mtu, min: MIN_MTU });
-        }
-        let mut first_is_ipv4 = None;
-        let mut holders: BTreeMap<IpAddr, &Host> = BTreeMap::new();
-        for host in hosts {
-            let Some(attachment) = network.pools.get(&host.pool) else { continue };
-            let Some(transport) = host.transports.get(&attachment.transport) else {
-                // A pool's inventory can't be refused, so such a host is left out of the network.
-                if host.xapi.is_some() {
-                    continue;
-                }
-                return Err(self.transport_missing(network, host, attachment));
-            };
-            let is_ipv4 = transport.address.is_ipv4();
-            if *first_is_ipv4.get_or_insert(is_ipv4) != is_ipv4 {
-                return Err(Refusal::MixedIpVersions {
-                    network: network.name.clone(),
-                    host: self.host_ref(host),
-                    version: if is_ipv4 { 4 } else { 6 },
-                });
-            }
-            let earlier =
-                holders.insert(transport.reached_at(), host).filter(|earlier| earlier.id != host.id);
-            if let Some(earlier) = earlier {
-                return Err(Refusal::TransportAddressShared {
-                    network: network.name.clone(),
-                    hosts: [earlier, host].map(|host| self.host_ref(host)).into_iter().collect(),
-                    address: transport.reached_at(),
-                });
-            }
-            let max = inner_mtu(*transport, network);
-            if network.mtu > max {
-                return Err(Refusal::MtuTooLarge {
-                    network: network.name.clone(),
-                    mtu: network.mtu,
-                    max,
-                    host: self.host_ref(host),
-                    transport: attachment.transport.clone(),
-                    transport_mtu: transport.mtu,
-                    encapsulation: network.encapsulation,
-                    overhead: network.overhead(transport.address),
-                    is_encrypted: network.is_encrypted,
-                    is_shared: network.tunnels == TunnelMode::Shared,
-                });
-            }
-        }
-        Ok(())
-    }
-
-    fn carries(&self, network: &PrivateNetwork, mtu: u16) -> bool {
-        self.check_fit(&PrivateNetwork { mtu, ..network.clone() }, self.hosts_in(network)).is_ok()
-    }
-
-    /// The largest MTU that all hosts support. Without hosts, the MTU that fits Ethernet with either IP
-    /// version, so that ordinary hosts can join.
-    fn largest_mtu(&self, network: &PrivateNetwork) -> u16 {
-        self.hosts_in(network)
-            .filter_map(|host| network.transport_of(host))
-            .map(|transport| inner_mtu(*transport, network))
-            .min()
-            .unwrap_or_else(|| {
-                let address = IpAddr::V6(Ipv6Addr::UNSPECIFIED);
-                inner_mtu(Transport { address, mtu: ETHERNET_MTU, outside: None }, network)
-            })
-            .min(ETHERNET_MTU)
     }
 
     fn check_pools(&self, network: &PrivateNetwork) -> Result<(), Refusal> {
@@ -389,7 +315,7 @@ impl NetworkState {
         }
     }
 
-    fn transport_missing(
+    pub(super) fn transport_missing(
         &self,
         network: &PrivateNetwork,
         host: &Host,
@@ -404,7 +330,7 @@ impl NetworkState {
     }
 
     /// The hosts of a network's pools, with or without its transport, except leaving ones.
-    fn hosts_in<'a>(&'a self, network: &'a PrivateNetwork) -> impl Iterator<Item = &'a Host> {
+    pub(super) fn hosts_in<'a>(&'a self, network: &'a PrivateNetwork) -> impl Iterator<Item = &'a Host> {
         self.hosts_in_pools_of(network).into_iter().filter(|host| host.is_participant())
     }
 
@@ -485,9 +411,4 @@ impl NetworkState {
 fn checked_description(text: &str) -> Result<String, Refusal> {
     let is_valid = text.chars().count() <= MAX_DESCRIPTION && !text.contains(char::is_control);
     is_valid.then(|| text.to_owned()).ok_or(Refusal::DescriptionInvalid { max: MAX_DESCRIPTION })
-}
-
-/// The part of a transport's MTU that remains for a VM's IP packets.
-fn inner_mtu(transport: Transport, network: &PrivateNetwork) -> u16 {
-    transport.mtu.saturating_sub(network.overhead(transport.address))
 }

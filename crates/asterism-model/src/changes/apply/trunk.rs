@@ -102,6 +102,7 @@ impl NetworkState {
             trunk: None,
             vni_number: None,
             firewall: None,
+            addresses: Default::default(),
             gateway: oldest.gateway.as_ref().map(|gateway| Gateway {
                 pool: gateway.pool.clone(),
                 bridge: String::new(),

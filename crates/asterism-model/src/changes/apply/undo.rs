@@ -15,7 +15,7 @@ use crate::{
         cluster::level::FeatureLevel,
         networks::{
             deleted::DeletedNetwork,
-            firewall::{Firewall, Policy},
+            firewall::Policy,
             topology::{Topology, Wiring},
         },
         pools::{
@@ -49,6 +49,7 @@ impl NetworkState {
         let mut deleted = DeletedNetwork::new(spec, NetworkIdentity::of(self, network));
         deleted.vni_number = network.vni_number;
         deleted.firewall = network.policy().cloned();
+        deleted.assignments = network.addresses.assignments.clone();
         if let Some(topology) = self.topologies.get(&id) {
             (deleted.wiring, deleted.temporary_vni) = (topology.wiring, topology.temporary_vni);
         }
@@ -101,7 +102,7 @@ impl NetworkState {
         });
         spec.preferred_pool.take_if(|pool| !spec.pools.contains_key(pool));
         spec.gateway.take_if(|gateway| !spec.pools.contains_key(&gateway.pool));
-        DeletedNetwork { spec, firewall: None, ..deleted.clone() }
+        DeletedNetwork { spec, firewall: None, assignments: Shared::default(), ..deleted.clone() }
     }
 
     pub(super) fn restore_network(&mut self, name: &Name, from: Option<&DeletedNetwork>) -> ApplyResult {
@@ -127,10 +128,10 @@ impl NetworkState {
         let created = next.insert_network(&spec)?;
         next.restore_network_ids(&identity, created)?;
         if let Some(network) = next.networks.get_mut(&identity.id) {
-            network.vni_number =
-                self.deleted.iter().find(|it| it.identity.id == identity.id).and_then(|it| it.vni_number);
-            network.firewall =
-                self.deleted_policy(identity.id).map(|it| Firewall::default().with_policy(Policy::clone(it)));
+            let record = self.deleted.iter().find(|it| it.identity.id == identity.id);
+            network.vni_number = record.and_then(|it| it.vni_number);
+            network.addresses.assignments = record.map(|it| it.assignments.clone()).unwrap_or_default();
+            network.set_policy(self.deleted_policy(identity.id).map(|it| Policy::clone(it)), self.clock);
         }
         next.topologies
             .extend(self.conversion_of(identity.id, &spec).map(|topology| (identity.id, topology)));

@@ -13,7 +13,7 @@ use crate::{
     state::{
         NetworkState,
         cluster::{level::FeatureLevel, settings::ClusterSettings},
-        networks::{network::PrivateNetwork, trunk::TunnelMode},
+        networks::{addresses::Subnet, network::PrivateNetwork, trunk::TunnelMode},
         pools::{
             pool::{Host, Pool, Transport},
             xapi::XapiTrust,
@@ -73,7 +73,7 @@ impl Configuration {
     /// Refuses a configuration that no cluster can hold. This only counts, and comes before all other work.
     ///
     /// # Errors
-    /// There are too many pools, hosts or networks, or a firewall is too large.
+    /// There are too many pools, hosts or networks, or a firewall or a subnet is too large.
     pub fn check_limits(&self) -> Result<(), Refusal> {
         for (what, count, limit) in [
             ("pools", self.pools.len(), MAX_POOLS),
@@ -84,10 +84,14 @@ impl Configuration {
                 return Err(Refusal::TooMany { what: what.into(), limit });
             }
         }
-        self.networks.iter().try_for_each(|NetworkConfig { name, firewall, .. }| {
+        self.networks.iter().try_for_each(|NetworkConfig { name, firewall, subnet, .. }| {
+            let resource = || Resource::Network(name.clone());
+            if let Some(Err(problem)) = subnet.as_ref().map(Subnet::check_limits) {
+                return Err(Refusal::Subnet { network: name.clone(), problem }.of(&resource()));
+            }
             let Some(FirewallConfig(Some(policy))) = firewall else { return Ok(()) };
             let refuse = |problem| Refusal::Firewall { network: name.clone(), problem };
-            policy.check_limits(true).map_err(|problem| refuse(problem).of(&Resource::Network(name.clone())))
+            policy.check_limits(true).map_err(|problem| refuse(problem).of(&resource()))
         })
     }
 
@@ -221,6 +225,7 @@ impl NetworkConfig {
             tunnels: [network.tunnels, state.settings.default_tunnels]
                 .contains(&TunnelMode::Shared)
                 .then_some(network.tunnels),
+            subnet: network.subnet().cloned(),
             firewall: network.policy().map(|policy| FirewallConfig(Some(policy.clone()))),
         }
     }

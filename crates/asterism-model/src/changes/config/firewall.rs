@@ -95,6 +95,7 @@ pub(super) fn changes(before: Option<&Shared<Policy>>, after: Option<&Shared<Pol
     let empty = Policy::default();
     let both = both.map(|it| it.unwrap_or(&empty));
     changes.add("routers", both.map(|it| (!it.routers.is_empty()).then(|| list(&it.routers))));
+    changes.add("assigned_addresses", both.map(|it| it.assigned_addresses.then(|| true.to_string())));
     let limits = both.map(|it| it.limits.as_ref());
     changes.add("limits", limits.map(|it| it.map(ToString::to_string)));
     changes.add(

@@ -15,6 +15,7 @@ use crate::{
         NetworkState,
         cluster::{level::FeatureLevel, settings::SettingsChange},
         networks::{
+            addresses::SubnetChange,
             deleted::DeletedNetwork,
             firewall::{Edit, FirewallChange, Policy},
             network::{PrivateNetwork, Shape},
@@ -309,6 +310,8 @@ impl StepCollector<'_> {
             prefer_pool: changed(&current.preferred_pool, &wanted.preferred_pool).or(dangling.map(Some)),
             gateway: changed(&current.gateway, &wanted.gateway).filter(Option::is_some),
             tunnels: wanted.tunnels.filter(|it| *it != current.tunnels.unwrap_or_default()),
+            subnet: changed(&current.subnet, &wanted.subnet)
+                .map(|subnet| subnet.map(|it| SubnetChange::between(current.subnet.as_ref(), &it).into())),
         };
         // Another network of the file may take its VLAN.
         if current.gateway.is_some() && current.gateway != wanted.gateway {
@@ -354,6 +357,7 @@ impl NetworkConfig {
             authentication: self.authentication,
             gateway: self.gateway.clone(),
             tunnels: self.tunnels,
+            subnet: self.subnet.clone().map(Box::new),
         })
     }
 }

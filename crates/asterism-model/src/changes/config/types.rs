@@ -22,6 +22,7 @@ use crate::{
     state::{
         cluster::settings::SettingsConfig,
         networks::{
+            addresses::Subnet,
             encryption::Authentication,
             gateway::Gateway,
             network::{Detection, Encapsulation, Resilience, Shape, Vni, is_default},
@@ -175,6 +176,9 @@ pub struct NetworkConfig {
     /// If omitted, a network keeps its tunnels, and a new one gets the cluster's default if it can share.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tunnels: Option<TunnelMode>,
+    /// The addresses that DHCP gives to the VMs. If omitted, the network has no subnet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subnet: Option<Subnet>,
     /// Replaces the whole firewall; `none` removes it. If omitted, a network keeps its firewall.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub firewall: Option<FirewallConfig>,

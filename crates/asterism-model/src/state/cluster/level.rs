@@ -28,6 +28,7 @@ use crate::state::{
     cluster::settings::SettingsChange,
     networks::{
         encryption::{Authentication, Guard},
+        firewall::Edit,
         network::Shape,
         topology::{Cause, TopologyPlan},
     },
@@ -154,15 +155,16 @@ features! {
     6 as SILENCES, "silencing an alarm", |operation| matches!(operation, Operation::SilenceAlarm(_));
     6 as LEAST_SEVERITY, "a least severity for a webhook", |operation| matches!(operation, Operation::ChangeWebhook(change) if change.receiver.iter().any(|it| it.is_critical_only));
     6 as ABSENCES, "maintenance that stays quiet under a new leader, and is not forgotten", |operation| matches!(operation, Operation::RecordAlarms(report) if report.absences.is_some() || !report.ended_silences.is_empty());
-    6, "protocols, `ip:` selectors, further MAC addresses and limits in a firewall", |operation| matches!(operation, Operation::ChangeFirewall(change) if change.edits.iter().any(crate::state::networks::firewall::Edit::is_extended));
+    6, "protocols, `ip:` selectors, further MAC addresses and limits in a firewall", |operation| matches!(operation, Operation::ChangeFirewall(change) if change.edits.iter().any(Edit::is_extended));
     6 as FIREWALL_EVENTS, "events for a firewall's lost rules and moved MAC addresses", |operation| matches!(operation, Operation::RecordLostRules { .. });
     6 as MEASURED_PATHS, "measuring the paths between hosts", is_about_paths;
     7 as MAX_REVALIDATOR, "setting max-revalidator on hosts", |operation| matches!(operation, Operation::ChangeSettings(change) if change.set_max_revalidator.is_some());
     7 as LAST_VMS, "naming the VMs of hosts that fail together with the leader", |operation| matches!(operation, Operation::RecordHistory { report, .. } if !report.last_vms.is_empty());
     7 as SICKNESS, "sick hosts that a new leader remembers", |operation| matches!(operation, Operation::RecordSickness { .. });
     7, "renaming a host or a pool", |operation| matches!(operation, Operation::RenameHost { .. } | Operation::RenamePool { .. });
-    7 as OUTSIDE, "the selector `outside` in a firewall", |operation| matches!(operation, Operation::ChangeFirewall(change) if change.edits.iter().any(crate::state::networks::firewall::Edit::lists_outside));
+    7 as OUTSIDE, "the selector `outside` in a firewall", |operation| matches!(operation, Operation::ChangeFirewall(change) if change.edits.iter().any(Edit::lists_outside));
     7 as UNSEEN_RULES, "stricter rules that stay pending under a new leader", |operation| matches!(operation, Operation::RecordSeen(seen) if !seen.rules.is_empty());
+    7 as SUBNETS, "subnets, which give VMs their addresses", is_about_subnets;
 
     // No operation needs the rest. An older leader would remove these settings from the hosts' tunnels.
     3 as GUESTS_BFD, "BFD between guests", |_| false;
@@ -214,6 +216,13 @@ fn is_about_encryption(operation: &Operation) -> bool {
 fn has_description(operation: &Operation) -> bool {
     matches!(operation, Operation::CreateNetwork(spec) if !spec.description.is_empty())
         || matches!(operation, Operation::UpdateNetwork { change, .. } if change.description.is_some())
+}
+
+fn is_about_subnets(operation: &Operation) -> bool {
+    matches!(operation, Operation::CreateNetwork(spec) if spec.subnet.is_some())
+        || matches!(operation, Operation::UpdateNetwork { change, .. } if change.subnet.is_some())
+        || matches!(operation, Operation::RestoreNetwork { from: Some(from), .. } if from.spec.subnet.is_some())
+        || matches!(operation, Operation::ChangeFirewall(change) if change.edits.iter().any(Edit::is_about_subnet))
 }
 
 fn is_about_gateways(operation: &Operation) -> bool {

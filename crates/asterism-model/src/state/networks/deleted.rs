@@ -6,6 +6,7 @@ use crate::{
     base::{id::NetworkId, shared::Shared},
     state::{
         networks::{
+            addresses::Assignments,
             firewall::Policy,
             network::{Vni, is_default},
             topology::Wiring,
@@ -31,6 +32,9 @@ pub struct DeletedNetwork {
     /// The policy of the network's firewall. Only the state has it; a command never does.
     #[serde(default, skip_serializing_if = "is_default")]
     pub firewall: Option<Shared<Policy>>,
+    /// The addresses that its VMs had. Only the state has them, too.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub assignments: Shared<Assignments>,
 }
 
 impl DeletedNetwork {
@@ -41,6 +45,7 @@ impl DeletedNetwork {
             temporary_vni: None,
             vni_number: None,
             firewall: None,
+            assignments: Shared::default(),
             spec,
             identity,
         }

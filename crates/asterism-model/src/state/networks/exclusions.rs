@@ -20,6 +20,8 @@ pub enum NetworkOption {
     FixedVni,
     #[strum(to_string = "a gateway")]
     Gateway,
+    #[strum(to_string = "a subnet")]
+    Subnet,
     #[strum(to_string = "a mesh")]
     Mesh,
     #[strum(to_string = "encryption")]
@@ -56,7 +58,8 @@ pub const UNSHARED_GATEWAY: &str = "a gateway needs a root and a standby of its 
 /// All exclusions. If several apply to an option, the first is reported.
 pub const EXCLUSIONS: &[Exclusion] = {
     use NetworkOption::{
-        Adopted, Encryption, FixedVni, Gateway, Geneve, GreOverIpv6, Mesh, Nat, SharedTunnels, XapiPool,
+        Adopted, Encryption, FixedVni, Gateway, Geneve, GreOverIpv6, Mesh, Nat, SharedTunnels, Subnet,
+        XapiPool,
     };
     &[
         exclude(SharedTunnels, Adopted, "an adopted network keeps the tunnels of Xen Orchestra"),
@@ -71,6 +74,7 @@ pub const EXCLUSIONS: &[Exclusion] = {
         },
         exclude(Gateway, Mesh, "a mesh has no root to join to the VLAN; use `--shape stars`"),
         exclude(Gateway, Adopted, "an adopted network keeps the tunnels of Xen Orchestra; create a new one"),
+        exclude(Subnet, Gateway, "behind a gateway, the site hands out the addresses"),
         exclude(Mesh, Adopted, "an adopted network keeps its shape"),
         exclude(Encryption, Adopted, "an adopted network keeps the tunnels of Xen Orchestra"),
         exclude(Encryption, Nat, "IPsec through NAT is not supported"),
@@ -102,6 +106,7 @@ impl NetworkOption {
             Self::SharedTunnels => network.tunnels == TunnelMode::Shared,
             Self::FixedVni => network.requested_vni.is_some(),
             Self::Gateway => network.gateway.is_some(),
+            Self::Subnet => network.subnet().is_some(),
             Self::Mesh => network.shape == Shape::Mesh,
             Self::Encryption => network.is_encrypted,
             Self::Geneve => !network.encapsulation.is_known_to_xapi(),
@@ -143,6 +148,10 @@ impl NetworkState {
                 Refusal::EncapsulationUnknownToXapi { pool: pool.name.clone(), encapsulation }
             }
             (NetworkOption::Encryption, ..) => Refusal::AdoptedNotEncrypted { network },
+            (NetworkOption::Subnet, ..) => Refusal::Subnet {
+                network,
+                problem: format!("{why}; expected a subnet or a gateway, not both"),
+            },
             (NetworkOption::Mesh, ..) => Refusal::AdoptedShape { network },
             (NetworkOption::Gateway, ..) => Refusal::GatewayImpossible { network, why: why.into() },
             _ => Refusal::CannotShare { network, why: why.into() },

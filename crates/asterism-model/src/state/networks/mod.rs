@@ -1,5 +1,6 @@
 //! Networks: what operators have asked for, and the centers that leaders have chosen.
 
+pub mod addresses;
 pub mod adoption;
 pub mod bfd_address;
 pub mod deleted;

@@ -14,6 +14,7 @@ use crate::{
     },
     state::{
         networks::{
+            addresses::Addresses,
             adoption::{AdoptedNetwork, Adoption},
             encryption::{Authentication, ESP_OVERHEAD},
             firewall::Firewall,
@@ -72,7 +73,10 @@ pub struct PrivateNetwork {
     /// The network's firewall. A trunk never has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub firewall: Option<Firewall>,
-    /// The state's revision when this record last changed, apart from the firewall's members.
+    /// The network's subnet, and the addresses of its VMs. A trunk has none.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub addresses: Addresses,
+    /// The state's revision when this record last changed, apart from members and their addresses.
     pub revision: u64,
 }
 

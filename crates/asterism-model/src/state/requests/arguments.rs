@@ -11,6 +11,7 @@ use crate::{
     },
     state::{
         networks::{
+            addresses::{Subnet, SubnetChange},
             encryption::Authentication,
             gateway::Gateway,
             network::{Detection, Encapsulation, Resilience, Shape, Vni, is_default},
@@ -106,6 +107,8 @@ pub struct NetworkSpec {
     /// If absent, a network that can share tunnels gets the cluster's default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tunnels: Option<TunnelMode>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subnet: Option<Box<Subnet>>,
 }
 
 /// How a pool takes part in a network.
@@ -148,10 +151,13 @@ pub struct NetworkChange {
     pub gateway: Option<Option<Gateway>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tunnels: Option<TunnelMode>,
+    /// `Some(None)` removes the subnet.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "double_option")]
+    pub subnet: Option<Option<Box<SubnetChange>>>,
 }
 
 /// Distinguishes "keep" from "remove" in JSON: an absent field from null.
-mod double_option {
+pub(crate) mod double_option {
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
     // The signature is serde's: it passes a reference to the field.

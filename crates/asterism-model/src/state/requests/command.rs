@@ -241,7 +241,7 @@ pub enum Operation {
         to: Name,
     },
     ChangeFirewall(FirewallChange),
-    /// Records changes of the VMs in networks with a firewall.
+    /// Records changes of the VMs in networks with a firewall or a subnet, and assigns their addresses.
     RecordMembers(MemberReport),
     /// The leader found a bridge without the flows of its firewall.
     RecordLostRules {

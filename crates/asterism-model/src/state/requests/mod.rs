@@ -1,7 +1,7 @@
 //! The requests that the log holds, and their answers. The state keeps both, for retries and for the audit
 //! trail.
 
-mod arguments;
+pub(crate) mod arguments;
 pub mod batch;
 pub mod command;
 pub mod identity;

@@ -1,12 +1,14 @@
-//! What else writes flows into a network's bridges in an XCP-ng pool. A firewall removes such flows.
+//! What else writes flows into a network's bridges in an XCP-ng pool. A firewall or a subnet removes such
+//! flows.
 
 use asterism_model::{
-    Listing, NetworkId, NetworkState, ObservedPool, ObservedVm, Pool, PoolId, Refusal, VmKind,
+    Listing, NetworkId, NetworkState, ObservedPool, ObservedVm, Pool, PoolId, PrivateNetwork, Refusal, VmKind,
 };
 
 use super::{PoolPictures, pool_networks};
 
-/// One sentence, with a remedy, for each thing in a pool that can't work beside a network's firewall.
+/// One sentence, with a remedy, for each thing in a pool that can't work beside a network's firewall or
+/// subnet.
 pub fn firewall_conflicts(
     state: &NetworkState,
     network: NetworkId,
@@ -14,6 +16,7 @@ pub fn firewall_conflicts(
     picture: &ObservedPool,
 ) -> Vec<String> {
     let (pool, mut conflicts) = (state.pool_label(pool), Vec::new());
+    let purpose = state.networks().get(&network).map_or("firewall", PrivateNetwork::purpose_of_flows);
     for (reference, found) in pool_networks(state, network, picture) {
         let vms = |has: fn(&ObservedVm) -> bool| {
             let vms = found.vms.iter().filter(|(_, vm)| vm.kind == VmKind::Vm && has(vm));
@@ -25,13 +28,13 @@ pub fn firewall_conflicts(
         let own = picture.traffic_rules.networks.contains(reference).then(|| "the network".to_owned());
         conflicts.extend(own.into_iter().chain(vms(|vm| vm.has_rules)).map(|what| {
             format!(
-                "in pool {pool}, Xen Orchestra has traffic rules for {what}, which can't work beside a firewall; \
+                "in pool {pool}, Xen Orchestra has traffic rules for {what}, which can't work beside a {purpose}; \
                  delete them in Xen Orchestra"
             )
         }));
         conflicts.extend(vms(|vm| vm.is_locked).map(|what| {
             format!(
-                "in pool {pool}, {what} are locked, but a firewall removes the flows of a lock until the \
+                "in pool {pool}, {what} are locked, but a {purpose} removes the flows of a lock until the \
                  interface is plugged again without it; run `xe vif-param-set uuid=VIF locking-mode=unlocked`, and \
                  use the firewall's `addresses` instead"
             )
@@ -40,8 +43,8 @@ pub fn firewall_conflicts(
     conflicts
 }
 
-/// Checks each pool in which a change starts to audit or to enforce, and returns warnings. Conflicts that
-/// came later block no change of rules.
+/// Checks each pool in which a change starts to audit, to enforce or to answer DHCP, and returns warnings.
+/// Conflicts that came later block no change of rules.
 ///
 /// # Errors
 /// There is a conflict.
@@ -52,11 +55,15 @@ pub fn admit_firewalls(
 ) -> Result<Vec<String>, Refusal> {
     let mut warnings = lifted_locks(state, next, pictures);
     for network in next.networks().values() {
-        let Some(policy) = network.active_firewall().map(|firewall| firewall.policy()) else { continue };
+        let Some(policy) = network.member_record().filter(|_| network.has_flows()).map(|it| it.policy())
+        else {
+            continue;
+        };
         let former = state.networks().get(&network.id);
         for pool in network.pools.keys().filter(|pool| next.pools().get(pool).and_then(Pool::xapi).is_some())
         {
-            let old = former.filter(|it| it.pools.contains_key(pool)).and_then(|it| it.policy());
+            let old = former.filter(|it| it.pools.contains_key(pool) && it.has_flows());
+            let old = old.and_then(PrivateNetwork::member_record).map(|it| it.policy());
             let mut warn = |text: &str| {
                 warnings.push(format!("network/{}: pool {} {text}", network.name, next.pool_label(*pool)));
             };
@@ -72,7 +79,7 @@ pub fn admit_firewalls(
             if let Some(picture) = pictures.get(pool) {
                 let problem = firewall_conflicts(next, network.id, *pool, picture).join("; also, ");
                 if !problem.is_empty() {
-                    return Err(Refusal::Firewall { network: network.name.clone(), problem });
+                    return Err(network.refusal_of_flows(problem));
                 }
             } else if former.is_some() {
                 warn("does not answer, so its VMs' names, tags, locks and traffic rules may be unknown");
@@ -82,11 +89,11 @@ pub fn admit_firewalls(
     Ok(warnings)
 }
 
-/// Warns of locked interfaces in networks whose firewall ends. XAPI's flows for these locks, which the
-/// firewall has removed, do not come back by themselves.
+/// Warns of locked interfaces in networks whose flows end. XAPI's flows for these locks, which the
+/// leader has removed, do not come back by themselves.
 fn lifted_locks(state: &NetworkState, next: &NetworkState, pictures: &PoolPictures<'_>) -> Vec<String> {
-    let had_firewall = |id| state.networks().get(id).is_some_and(|it| it.active_firewall().is_some());
-    let ended = next.networks().values().filter(|it| it.active_firewall().is_none() && had_firewall(&it.id));
+    let had_flows = |id| state.networks().get(id).is_some_and(PrivateNetwork::has_flows);
+    let ended = next.networks().values().filter(|it| !it.has_flows() && had_flows(&it.id));
     let warnings = ended.filter_map(|network| {
         let found = pictures.values().flat_map(|picture| pool_networks(state, network.id, picture));
         let locked = found.flat_map(|(_, it)| it.vms.values()).filter(|vm| vm.is_locked && vm.is_plugged);

@@ -1,4 +1,4 @@
-//! Decides which VM holds each MAC address of a network with a firewall.
+//! Decides which VM holds each MAC address of a network with a firewall or a subnet.
 //!
 //! | the recorded holder | then |
 //! |---|---|
@@ -65,7 +65,7 @@ impl MemberTracker {
             all
         });
         for (&id, network) in state.networks().iter() {
-            let Some(firewall) = &network.firewall else { continue };
+            let Some(firewall) = network.member_record() else { continue };
             let mut census = NetworkCensus::default();
             census.add_pools(state, network, firewall, pools);
             census.add_hosts(state, network, lanes);

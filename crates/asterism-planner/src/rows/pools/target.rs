@@ -56,6 +56,8 @@ fn of_network(
         transport: attachment.transport.clone(),
         hosts: hosts.collect(),
         vni: members.state().topology(network.id).map(|topology| topology.vni),
-        fail_mode: network.policy().map(|policy| if policy.fails_closed() { "secure" } else { "standalone" }),
+        fail_mode: network
+            .member_record()
+            .map(|it| if it.policy().fails_closed() { "secure" } else { "standalone" }),
     })
 }

@@ -37,6 +37,8 @@ pub enum Edit {
         vm: Selector,
         addresses: BTreeSet<Prefix>,
     },
+    /// Sets [`Policy::assigned_addresses`].
+    AssignedAddresses(bool),
     /// Sets the further MAC addresses that the VMs may use. An empty set leaves them only the address of
     /// their interface.
     Macs {
@@ -101,12 +103,18 @@ impl Edit {
             | Self::Mode(_)
             | Self::Default(_)
             | Self::Fail(_)
+            | Self::AssignedAddresses(_)
             | Self::SetLimits(_)
             | Self::RemoveLimits
             | Self::RemoveGroup(_)
             | Self::SetRule { .. }
             | Self::RemoveRule(_) => false,
         }
+    }
+
+    /// Whether the edit mentions [`Policy::assigned_addresses`], which older versions can't read.
+    pub(crate) fn is_about_subnet(&self) -> bool {
+        matches!(self, Self::AssignedAddresses(_) | Self::Replace(Policy { assigned_addresses: true, .. }))
     }
 
     /// Whether the edit has a protocol, an `ip:` selector, `macs` or `limits`, which need feature level 6.
@@ -131,6 +139,7 @@ impl Edit {
             | Self::Mode(_)
             | Self::Default(_)
             | Self::Fail(_)
+            | Self::AssignedAddresses(_)
             | Self::RemoveGroup(_)
             | Self::RemoveRule(_) => false,
         }
@@ -145,6 +154,7 @@ impl Policy {
             Edit::Mode(mode) => self.mode = mode,
             Edit::Default(action) => self.default = action,
             Edit::Fail(fail) => self.fail = fail,
+            Edit::AssignedAddresses(holds) => self.assigned_addresses = holds,
             Edit::SetLimits(change) => self.limits = Some(self.limits.unwrap_or_default().changed(change)),
             Edit::RemoveLimits => self.limits = None,
             Edit::Routers(routers) => self.routers = routers,

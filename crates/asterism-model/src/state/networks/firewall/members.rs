@@ -3,14 +3,18 @@
 //! Members are replicated, so that a leader that can't reach a host or pool still knows its VMs. Hosts
 //! recognise a VM by its MAC address. An address therefore belongs to one VM: the first that runs with it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+    net::{IpAddr, Ipv4Addr},
+};
 
 use serde::{Deserialize, Serialize};
 
 use super::{Firewall, Mac, Prefix, Selector};
 use crate::{
     base::id::{HostId, NetworkId, PoolId, XapiUuid},
-    state::networks::{guest::ObservedGuest, network::is_default},
+    state::networks::{addresses::Assignments, guest::ObservedGuest, network::is_default},
 };
 
 /// The most interfaces of VMs that one firewall records. Further ones stay [`Admission::Unknown`]. A higher
@@ -116,13 +120,35 @@ impl Firewall {
         declared.flatten().copied().filter(|further| *further != mac).collect()
     }
 
-    /// The addresses that the policy declares for a VM; empty if it may use any.
+    /// The addresses that the policy declares for a VM, or holds it to; empty if it may use any.
     pub fn addresses_of(&self, mac: Mac) -> BTreeSet<Prefix> {
         self.selectors_for(mac)
             .iter()
             .filter_map(|it| self.policy.addresses.get(it))
             .flatten()
             .copied()
+            .chain(self.assigned.get(&mac).map(|it| IpAddr::from(*it).into()))
             .collect()
+    }
+
+    /// The policy's `addresses`, with an entry `mac:ADDRESS` for each member that is held to its assigned
+    /// address.
+    pub fn declared_addresses(&self) -> Cow<'_, BTreeMap<Selector, BTreeSet<Prefix>>> {
+        let mut all = Cow::Borrowed(&self.policy.addresses);
+        for (mac, address) in self.assigned.iter() {
+            all.to_mut().entry(Selector::Mac(*mac)).or_default().insert(IpAddr::from(*address).into());
+        }
+        all
+    }
+
+    /// Updates [`Self::assigned`]. `assignments` is `None` in a network without a subnet.
+    pub(crate) fn hold_to(&mut self, assignments: Option<&Assignments>) {
+        let assigned = assignments.filter(|_| self.policy.assigned_addresses).into_iter().flat_map(|all| {
+            self.members.keys().map(|mac| (*mac, all.address_of(*mac).unwrap_or(Ipv4Addr::UNSPECIFIED)))
+        });
+        let assigned = BTreeMap::from_iter(assigned);
+        if assigned != *self.assigned {
+            self.assigned = assigned.into();
+        }
     }
 }

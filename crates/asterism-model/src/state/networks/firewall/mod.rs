@@ -8,7 +8,7 @@ mod selector;
 mod service;
 mod stricter;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::Ipv4Addr};
 
 use serde::{Deserialize, Serialize};
 
@@ -23,11 +23,14 @@ pub use self::{
     selector::{End, MAX_LABEL, Mac, Prefix, Selector},
     service::{PortRange, Service},
 };
-use crate::{base::shared::Shared, state::networks::network::PrivateNetwork};
+use crate::{
+    base::shared::Shared,
+    state::networks::network::{PrivateNetwork, is_default},
+};
 
 /// Stores a type as its text, so that every interface reads it with `FromStr`.
 macro_rules! text_form {
-    ($type:ty, $description:literal) => {
+    ($topic:literal, $type:ty, $description:literal) => {
         impl serde::Serialize for $type {
             fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
                 serializer.collect_str(self)
@@ -44,7 +47,7 @@ macro_rules! text_form {
 
         impl schemars::JsonSchema for $type {
             fn schema_name() -> std::borrow::Cow<'static, str> {
-                concat!("Firewall", stringify!($type)).into()
+                concat!($topic, stringify!($type)).into()
             }
 
             fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
@@ -59,7 +62,7 @@ macro_rules! text_form {
         }
     };
 }
-use text_form;
+pub(super) use text_form;
 
 /// The number under which switches count a rule's hits: 1 to [`MAX_RULE_ID`]. A rule keeps it when it moves
 /// in the list, and gets a new one when it changes.
@@ -81,6 +84,10 @@ pub struct Firewall {
     pub members: Shared<BTreeMap<Mac, Member>>,
     /// Whether a leader has recorded the members. Until then, rules that name VMs would match none.
     pub is_ready: bool,
+    /// With [`Policy::assigned_addresses`] and a subnet, the address of each member; 0.0.0.0 if it has none.
+    /// Otherwise this is empty.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub assigned: Shared<BTreeMap<Mac, Ipv4Addr>>,
 }
 
 impl Firewall {

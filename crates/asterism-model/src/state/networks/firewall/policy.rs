@@ -11,7 +11,13 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{End, Limits, Mac, Prefix, Selector, Service, selector::OUTSIDE};
-use crate::{base::name::Name, state::requests::refusal::Listing};
+use crate::{
+    base::name::Name,
+    state::{
+        networks::network::is_default,
+        requests::{refusal::Listing, scalars},
+    },
+};
 
 /// The most rules in a policy. Rules become flows on the network's hosts, so a higher limit would allow
 /// larger flow tables.
@@ -102,6 +108,9 @@ pub struct Policy {
     /// The only IP addresses that these VMs may use.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub addresses: BTreeMap<Selector, BTreeSet<Prefix>>,
+    /// Holds each VM to its address in the network's subnet, as if that were listed in `addresses`.
+    #[serde(default, skip_serializing_if = "is_default", deserialize_with = "scalars::required")]
+    pub assigned_addresses: bool,
     /// Further MAC addresses that these VMs may use.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub macs: BTreeMap<Selector, BTreeSet<Mac>>,

@@ -235,10 +235,15 @@ impl fmt::Display for End {
     }
 }
 
-text_form!(Mac, "A MAC address.");
-text_form!(Prefix, "An IP address, or a prefix such as 10.9.0.0/16.");
-text_form!(Selector, "outside, vm:NAME, tag:TAG, mac:ADDRESS, ip:PREFIX, an IP address or a prefix.");
+text_form!("Firewall", Mac, "A MAC address.");
+text_form!("Firewall", Prefix, "An IP address, or a prefix such as 10.9.0.0/16.");
 text_form!(
+    "Firewall",
+    Selector,
+    "outside, vm:NAME, tag:TAG, mac:ADDRESS, ip:PREFIX, an IP address or a prefix."
+);
+text_form!(
+    "Firewall",
     End,
     "any, a group's name, outside, vm:NAME, tag:TAG, mac:ADDRESS, ip:PREFIX, an IP address or a prefix."
 );

@@ -121,6 +121,7 @@ impl fmt::Display for Service {
 }
 
 text_form!(
+    "Firewall",
     Service,
     "any, icmp, tcp, udp, ports as in tcp/22 and udp/8000-8099, or a protocol as in vrrp and proto/115."
 );

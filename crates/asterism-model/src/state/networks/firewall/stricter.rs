@@ -21,7 +21,9 @@ impl Policy {
 /// Even more addresses can cost a connection, since rules for prefixes match a VM through them.
 fn changes_rights(old: &Policy, new: &Policy) -> bool {
     let keeps_macs = old.macs.iter().all(|(vm, macs)| new.macs.get(vm).is_some_and(|it| macs.is_subset(it)));
-    old.routers != new.routers || old.addresses != new.addresses || !keeps_macs
+    (&old.routers, &old.addresses, old.assigned_addresses)
+        != (&new.routers, &new.addresses, new.assigned_addresses)
+        || !keeps_macs
 }
 
 /// Whether a rule or the default of `old` allows something that `new` may refuse.

@@ -285,6 +285,8 @@ pub enum Refusal {
     GatewayImpossible { network: Name, why: String },
     #[error("firewall of network `{network}`: {problem}")]
     Firewall { network: Name, problem: String },
+    #[error("subnet of network `{network}`: {problem}")]
+    Subnet { network: Name, problem: String },
     #[error("tunnels: network `{network}` can't share, since {why}; expected `own`")]
     CannotShare { network: Name, why: String },
     #[error("network `{network}` is being released; it can't be changed any more")]

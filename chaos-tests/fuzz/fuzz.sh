@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../.."
 
 seconds=${1:-60}
 shift || true
-[ $# -gt 0 ] || set -- ovsdb api stored config xapi openflow
+[ $# -gt 0 ] || set -- ovsdb api stored config xapi openflow dhcp
 
 if ! cargo fuzz --version >/dev/null 2>&1; then
     echo "fuzz: cargo-fuzz is missing; install it with: cargo install cargo-fuzz --locked" >&2

@@ -34,14 +34,29 @@ use serde_json::{Value, json};
 pub type Entry = fn(&[u8]);
 
 /// All of them, by the names of their directories in `seeds/`.
-pub const ENTRIES: [(&str, Entry); 6] = [
+pub const ENTRIES: [(&str, Entry); 7] = [
     ("ovsdb", ovsdb),
     ("api", api),
     ("stored", stored),
     ("config", config),
     ("xapi", xapi),
     ("openflow", openflow),
+    ("dhcp", dhcp),
 ];
+
+/// A frame that a guest sends to the leader. Its answer must fit into the smallest MTU.
+pub fn dhcp(frame: &[u8]) {
+    let server = asterism_dhcp::Server {
+        subnet: serde_json::from_value(json!({"prefix": "192.168.7.0/24", "router": "192.168.7.1"}))
+            .expect("a subnet"),
+        assignments: serde_json::from_value(json!({"02:00:00:00:00:01": {"address": "192.168.7.10"}}))
+            .expect("a map"),
+        mtu: 1446,
+    };
+    if let Some(answer) = server.answer(asterism_model::firewall::Mac([2, 0, 0, 0, 0, 1]), frame) {
+        assert!(answer.frame.len() <= 14 + 576);
+    }
+}
 
 /// What a bridge sends: decoded, read as counters, and sent back as deletions.
 pub fn openflow(mut bytes: &[u8]) {

@@ -11,7 +11,7 @@ use asterism_openflow::{Field, FlowStats};
 use crate::{
     Attempt, DropReason, End, MAX_REFUSALS, PIN_COOKIE, Policy, Traffic,
     table::{
-        LOCATION_COOKIE, MULTICAST_REFUSAL_COOKIE, REFUSAL_COOKIE,
+        LOCATION_COOKIE, MULTICAST_REFUSAL_COOKIE, REFUSAL_COOKIE, claims_cookie,
         layout::*,
         limits::recent_macs_cookie,
         packet::FAMILIES,
@@ -79,6 +79,10 @@ pub fn is_learned(flow: &FlowStats) -> bool {
         PINS | PINNED_OWNER | PINNED_ROUTER => flow.cookie == PIN_COOKIE,
         RECENT_MACS => {
             flow.value(Field::InPort).is_some_and(|port| flow.cookie == recent_macs_cookie(port as u16))
+        }
+        CLAIMED => {
+            flow.value(Field::InPort).is_some_and(|port| flow.cookie == claims_cookie(port as u16))
+                && flow.instructions.is_empty()
         }
         DROPS | HOLDS => dropped(flow).is_some() && flow.instructions.is_empty(),
         SUSPECTS | PASSED => flow.cookie == CASE_COOKIE && flow.instructions.is_empty(),

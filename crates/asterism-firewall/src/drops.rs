@@ -50,7 +50,7 @@ impl DropReason {
         }
     }
 
-    pub(crate) fn cookie(self) -> u64 {
+    pub fn cookie(self) -> u64 {
         0xb0 + self as u64
     }
 

@@ -141,8 +141,7 @@ impl Policy {
 
     /// Whether a machine may send from any address of this prefix.
     pub(crate) fn may_use_part(&self, station: &Station, prefix: Prefix) -> bool {
-        let declared =
-            station.declared_by.iter().flat_map(|it| &self.firewall.policy().addresses[it]).copied();
+        let declared = station.declared_by.iter().flat_map(|it| &self.declared[it]).copied();
         let link_local = Prefix::new([0xfe80, 0, 0, 0, 0, 0, 0, 0_u16].into(), 10);
         station.declared_by.is_empty()
             || declared.chain(link_local).any(|own| own.contains(prefix) || prefix.contains(own))

@@ -3,6 +3,8 @@
 //! [`compile`] turns a [`Policy`] and the ports of one host into flows. [`Policy::evaluate`] tells what these
 //! flows do with a connection, and [`read`] what they have counted. [`Difference`] tells what a change opens
 //! and closes.
+//!
+//! [`with_dhcp`] adds the flows of a subnet, which share the bridge with those of a firewall.
 
 mod accidents;
 mod advice;
@@ -30,6 +32,6 @@ pub use meters::Meters;
 pub use mirror::Mirror;
 pub use policy::Policy;
 pub use table::{
-    LEASE_RENEWAL, LOCAL_PORT, MAX_PORTS, MAX_REFUSALS, PIN_COOKIE, Ports, REFUSAL_S, compile, pause_records,
-    waiting_lease, zone,
+    Claims, LEASE_RENEWAL, LOCAL_PORT, MAX_PORTS, MAX_REFUSALS, PIN_COOKIE, Ports, REFUSAL_S, claims,
+    claims_cookie, compile, pause_records, waiting_lease, with_dhcp, zone,
 };

@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use asterism_openflow::{Flow, Request};
+use asterism_openflow::{Flow, Meter, Request};
 
 use crate::{DropReason, Dropped};
 
-/// A dump: the packets that each meter has dropped. Its id is the number of its port.
+/// A dump: the packets that each meter has dropped. The meter for a port's limits has the port's number.
 #[derive(Debug, Default)]
 pub struct Meters(pub BTreeMap<u32, u64>);
 
@@ -16,7 +16,7 @@ impl Meters {
     pub fn needed_by(&self, bundle: &[Request<'_>]) -> Vec<Request<'static>> {
         let meters = bundle
             .iter()
-            .filter_map(|change| if let Request::Add(flow) = change { flow.meter() } else { None });
+            .filter_map(|change| if let Request::Add(flow) = change { meter_of(flow) } else { None });
         meters
             .map(|meter| {
                 if self.0.contains_key(&meter.id) {
@@ -30,8 +30,13 @@ impl Meters {
 
     /// The requests that delete what no flow of this table uses.
     pub fn unused_by(&self, table: &[Flow]) -> Vec<Request<'static>> {
-        let used = BTreeSet::from_iter(table.iter().filter_map(Flow::meter).map(|meter| meter.id));
+        let used = BTreeSet::from_iter(table.iter().filter_map(meter_of).map(|meter| meter.id));
         self.0.keys().filter(|id| !used.contains(id)).map(|&id| Request::DeleteMeter { id }).collect()
+    }
+
+    /// Whether a flow of this table sends to the controller without a limit, since its meter is missing.
+    pub fn leave_unlimited(&self, table: &[Flow]) -> bool {
+        table.iter().filter_map(Flow::controller_meter).any(|meter| !self.0.contains_key(&meter.id))
     }
 
     pub fn dropped(&self) -> impl Iterator<Item = Dropped> {
@@ -39,4 +44,8 @@ impl Meters {
             Some(Dropped { port: id.try_into().ok()?, reason: DropReason::TooManyBroadcasts, packets })
         })
     }
+}
+
+fn meter_of(flow: &Flow) -> Option<Meter> {
+    flow.meter().or_else(|| flow.controller_meter())
 }

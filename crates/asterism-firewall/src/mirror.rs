@@ -69,7 +69,8 @@ impl Mirror {
         self.wanted.get(self.wanted.binary_search_by_key(&cookie, Flow::cookie).ok()?)
     }
 
-    fn has(&self, cookie: u64) -> bool {
+    /// Whether the switch has the flow with this cookie, unedited.
+    pub fn has(&self, cookie: u64) -> bool {
         self.shown.binary_search(&(cookie, true)).is_ok()
     }
 }

@@ -17,6 +17,8 @@ pub struct Policy {
     /// `from` and `to` of each rule; no bit for `any`.
     pub(crate) ends: Vec<[Groups; 2]>,
     pub(crate) stations: BTreeMap<Mac, Station>,
+    /// See [`Firewall::declared_addresses`].
+    pub(crate) declared: BTreeMap<Selector, BTreeSet<Prefix>>,
     /// The groups that have the selector `outside`.
     pub(crate) outside: Groups,
     prefixes: Prefixes,
@@ -116,6 +118,7 @@ impl Policy {
             firewall: firewall.clone(),
             ends: written.rules.iter().map(|rule| [bit(&rule.from), bit(&rule.to)]).collect(),
             stations: BTreeMap::new(),
+            declared: firewall.declared_addresses().into_owned(),
             outside: named.get(&Selector::Outside).copied().unwrap_or(0),
             guest_prefixes,
             router_interfaces: BTreeMap::new(),
@@ -171,7 +174,7 @@ impl Policy {
         let (firewall, written) = (&self.firewall, self.firewall.policy());
         let around =
             |prefixes: &BTreeSet<Prefix>| union(prefixes.iter().map(|it| declarable.groups_around(*it)));
-        let declared: BTreeMap<_, _> = written.addresses.iter().map(|(vm, its)| (vm, around(its))).collect();
+        let declared: BTreeMap<_, _> = self.declared.iter().map(|(vm, its)| (vm, around(its))).collect();
         let station = |mac| {
             let mut selectors = firewall.selectors_for(mac);
             let by_name = union(selectors.iter().filter_map(|it| named.get(it).copied()));

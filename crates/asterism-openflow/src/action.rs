@@ -5,7 +5,7 @@
 use std::fmt;
 
 use crate::{
-    Field, Match,
+    Field, Match, Meter,
     wire::{GROUP_ID, pad, sized},
 };
 
@@ -22,6 +22,7 @@ const REG_LOAD: u8 = 7;
 const RESUBMIT_TABLE: u8 = 14;
 const OUTPUT_REG: u8 = 15;
 const CT: u8 = 35;
+const CONTROLLER2: u8 = 37;
 const CLONE: u8 = 42;
 const LEARN2: u8 = 45;
 
@@ -60,6 +61,11 @@ pub enum Action {
     Learn(Box<Learn>),
     /// Looks the packet up in the datapath again, and continues as [`crate::Request::SetRecirculation`] says.
     Recirculate,
+    /// Sends the frame to the controller as [`crate::Reply::PacketIn`], unless the meter drops it.
+    ///
+    /// A switch takes such a flow also without the meter, as when it restores its flows after a restart. The
+    /// flow then has no limit until it is added again.
+    Controller(Meter),
 }
 
 /// Makes the switch add a flow.
@@ -106,6 +112,11 @@ impl Action {
                 actions.iter().for_each(|action| action.encode(out));
             }),
             Self::Normal => output(out, NORMAL),
+            Self::Controller(meter) => extension(out, CONTROLLER2, |out| {
+                const METER_PROPERTY: u8 = 5;
+                out.extend([0; 6]);
+                sized(out, [0, METER_PROPERTY], |out| out.extend(meter.id.to_be_bytes()));
+            }),
             Self::OutputTo(field) => extension(out, OUTPUT_REG, |out| {
                 out.extend([0, 15]);
                 out.extend(field.header(false));
@@ -135,6 +146,7 @@ impl fmt::Display for Action {
                 write!(f, "clone({})", Vec::from_iter(actions.iter().map(Self::to_string)).join(","))
             }
             Self::Normal => f.write_str("NORMAL"),
+            Self::Controller(meter) => write!(f, "controller(meter_id={})", meter.id),
             Self::Call(table) => write!(f, "resubmit(,{table})"),
             Self::Set(bits) => write!(f, "set_field:{}->{}", bits.text(), bits.field),
             Self::Track { zone, table } => write!(f, "ct(table={table},zone={zone})"),

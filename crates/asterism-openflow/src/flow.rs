@@ -69,6 +69,13 @@ impl Flow {
         self.meter
     }
 
+    /// The meter of its [`Action::Controller`].
+    pub fn controller_meter(&self) -> Option<Meter> {
+        self.actions
+            .iter()
+            .find_map(|it| if let Action::Controller(meter) = it { Some(*meter) } else { None })
+    }
+
     /// Its highest bits are 01, so it is neither a small number nor the reserved one.
     pub fn cookie(&self) -> u64 {
         self.cookie

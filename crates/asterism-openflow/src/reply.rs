@@ -31,6 +31,11 @@ pub enum Reply {
     FlowRemoved {
         cookie: u64,
     },
+    /// A frame that came in at this port, and that a flow sends to the controller.
+    PacketIn {
+        port: u16,
+        frame: Vec<u8>,
+    },
     /// A part of a dump.
     Flows {
         flows: Vec<FlowStats>,
@@ -94,16 +99,7 @@ pub fn decode(buffer: &[u8]) -> Result<Option<Decoded>, DecodeError> {
 impl FlowStats {
     /// The value that the flow matches, without its mask.
     pub fn value(&self, field: Field) -> Option<u128> {
-        // The switch answers with the standard's wider field for the port.
-        let exact = if field == Field::InPort { [0x80, 0, 0, 4] } else { field.header(false) };
-        let mut rest = &self.matches[..];
-        loop {
-            let (header, body) = rest.split_first_chunk::<4>()?;
-            if *header == exact || *header == field.header(true) {
-                return body.get(..exact[3].into()).map(number);
-            }
-            rest = body.get(header[3].into()..)?;
-        }
+        value_in(&self.matches, field)
     }
 
     fn decode(entry: &[u8]) -> Option<Self> {
@@ -148,6 +144,13 @@ fn reply(kind: u8, body: &[u8]) -> Option<Reply> {
         kind::ECHO_REPLY => Reply::EchoReply,
         kind::FEATURES_REPLY => Reply::Features { datapath_id: u64::from_be_bytes(bytes(body, 0)?) },
         kind::FLOW_REMOVED => Reply::FlowRemoved { cookie: u64::from_be_bytes(bytes(body, 0)?) },
+        kind::PACKET_IN => {
+            let match_bytes = usize::from(short(body, 18)?);
+            let port = value_in(body.get(20..16 + match_bytes)?, Field::InPort)?;
+            let frame = body.get(16 + match_bytes.next_multiple_of(8) + 2..)?.to_vec();
+            // Only ports of the switch itself have larger numbers.
+            port.try_into().map_or(Reply::Other, |port| Reply::PacketIn { port, frame })
+        }
         kind::MULTIPART_REPLY if short(body, 0)? == u16::from(FLOW_STATS) => {
             let (mut flows, mut rest) = (Vec::new(), body.get(8..)?);
             while !rest.is_empty() {
@@ -173,6 +176,18 @@ fn reply(kind: u8, body: &[u8]) -> Option<Reply> {
         kind::BUNDLE_CONTROL => Reply::Bundle,
         _ => Reply::Other,
     })
+}
+
+fn value_in(mut matches: &[u8], field: Field) -> Option<u128> {
+    // The switch answers with the standard's wider field for the port.
+    let exact = if field == Field::InPort { [0x80, 0, 0, 4] } else { field.header(false) };
+    loop {
+        let (header, body) = matches.split_first_chunk::<4>()?;
+        if *header == exact || *header == field.header(true) {
+            return body.get(..exact[3].into()).map(number);
+        }
+        matches = body.get(header[3].into()..)?;
+    }
 }
 
 /// `None` for a hello without a list, which offers all versions up to its own.

@@ -16,7 +16,7 @@ const DELETE_STRICT: u8 = 4;
 #[derive(Debug, Clone, Copy)]
 pub enum Request<'a> {
     Hello,
-    /// Without it, a service connection is not told about removed flows.
+    /// Without it, a service connection is not told about removed flows, and gets no frames.
     SetConfig,
     Features,
     Echo,

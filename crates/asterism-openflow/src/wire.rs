@@ -20,6 +20,7 @@ pub mod kind {
     pub const FEATURES: u8 = 5;
     pub const FEATURES_REPLY: u8 = 6;
     pub const SET_CONFIG: u8 = 9;
+    pub const PACKET_IN: u8 = 10;
     pub const FLOW_REMOVED: u8 = 11;
     pub const PACKET_OUT: u8 = 13;
     pub const FLOW_MOD: u8 = 14;

@@ -265,8 +265,9 @@ fn remove_only_peer(machines: &mut BTreeSet<Machine>, peers: &BTreeSet<Machine>)
 /// The VMs that may send from a MAC or IP address under `new`, and not under `old`.
 fn new_addresses(old: &Firewall, new: &Firewall) -> impl Iterator<Item = Mac> {
     let (before, after) = (old.policy(), new.policy());
-    let differ =
-        (&before.routers, &before.addresses, &before.macs) != (&after.routers, &after.addresses, &after.macs);
+    let differ = (&before.routers, &before.addresses, &before.macs)
+        != (&after.routers, &after.addresses, &after.macs)
+        || old.assigned != new.assigned;
     new.members.keys().copied().filter(move |mac| {
         let has_new_ip = || {
             let (before, after) = (old.addresses_of(*mac), new.addresses_of(*mac));

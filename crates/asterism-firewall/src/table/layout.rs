@@ -112,6 +112,14 @@ pub const OTHER_MAC: u8 = 73;
 pub const RECENT_MACS: u8 = 74;
 pub const MAC_COUNT: u8 = 75;
 
+/// With a subnet, this comes first. It takes out what is for the DHCP server.
+pub const DHCP: u8 = 80;
+pub const TO_LEADER: u8 = 81;
+/// Gets all ARP messages, and fills [`CLAIMED`].
+pub const CLAIMS: u8 = 82;
+/// Learned: the addresses of the subnet that each port has used, although they are not assigned to it.
+pub const CLAIMED: u8 = 83;
+
 // The priorities, from the lowest. Only rules and prefixes have computed ones.
 pub const OTHERWISE: u16 = 0;
 pub const GENERAL: u16 = 1;

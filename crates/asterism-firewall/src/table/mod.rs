@@ -2,6 +2,7 @@
 
 mod connections;
 mod delivery;
+pub(crate) mod dhcp;
 mod groups;
 pub(crate) mod layout;
 pub(crate) mod limits;
@@ -24,6 +25,7 @@ use asterism_openflow::{Action, Flow, Match};
 
 use self::layout::*;
 pub use self::{
+    dhcp::{Claims, claims, claims_cookie, with_dhcp},
     records::pause_records,
     waiting::{LEASE_RENEWAL, waiting_lease},
 };

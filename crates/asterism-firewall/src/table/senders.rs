@@ -119,7 +119,7 @@ impl Table<'_> {
             self.add(SENDER, GENERAL, &[address(Field::EthSrc, *mac)], &actions);
         }
         let (source, claim) = ([Set(not(UNDECLARED_SOURCE))], [Set(not(UNDECLARED_CLAIM))]);
-        for (selector, prefixes) in &self.policy.firewall.policy().addresses {
+        for (selector, prefixes) in &self.policy.declared {
             let key = declaration(selector);
             for &prefix in prefixes {
                 let family = Family::of(prefix.address());

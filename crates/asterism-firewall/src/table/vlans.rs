@@ -98,7 +98,7 @@ impl Table<'_> {
 }
 
 /// VLAN 0 includes untagged frames.
-fn vlan(id: u16) -> Match {
+pub(super) fn vlan(id: u16) -> Match {
     Field::VlanTci.masked(id.into(), VLAN_ID)
 }
 

@@ -262,6 +262,7 @@ fn classify(refusal: &Refusal) -> (Code, &'static str) {
         Refusal::NetworkNotDeleted { .. } => (Code::AlreadyExists, "network"),
         Refusal::GatewayImpossible { .. } => (Code::FailedPrecondition, "gateway"),
         Refusal::Firewall { .. } => (Code::FailedPrecondition, "firewall"),
+        Refusal::Subnet { .. } => (Code::FailedPrecondition, "subnet"),
         Refusal::CannotShare { .. } => (Code::FailedPrecondition, "tunnels"),
         Refusal::DescriptionInvalid { .. } => (Code::InvalidArgument, "description"),
         Refusal::UnknownNetwork { .. } | Refusal::UnknownDeletedNetwork { .. } => (Code::NotFound, "network"),

@@ -84,7 +84,7 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
         Added { name: "text", kind: "String", after: "hosts_cut", doc: "For people." },
     ]),
     ("forecast", "Succession", &[]),
-    ("forecast", "ControllersForecast", &[Named("ControllersView")]),
+    ("forecast", "ControllersForecast", &[Named("ControllersView"), Omitted("without_dhcp")]),
     ("gateway", "Gateway", &[
         Added { name: "text", kind: "String", after: "allow_unencrypted", doc: "As one phrase." },
     ]),
@@ -104,7 +104,7 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("network", "Network", &[
         Computed("tunnels", "Option<String>"),
         Omitted("description tunnels sharing gateway still_open adoption left_out vms vm_count vm_interfaces"),
-        Omitted("firewall failover_risks"),
+        Omitted("firewall subnet failover_risks"),
         Hidden("silent_pools bridges xapi_uuids"),
         Computed("shape", "String"),
         Computed("conversion", "Option<ConversionView>"),
@@ -153,6 +153,7 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
         Omitted("default_tunnels measure_paths set_max_revalidator"),
     ]),
     ("sharing", "Sharing", &[]),
+    ("subnet", "Subnet", &[]),
     ("topology", "Topology", &[
         Omitted("sharing gateway still_open"),
         Hidden("has_firewall"),
@@ -193,7 +194,7 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("vif_map", "MappedVif", &[]),
     ("vm", "VmInterface", &[
         Named("VmView"),
-        Omitted("traffic"),
+        Omitted("traffic assigned_address"),
         Time("last_seen_ms"),
         Hidden("is_link_up is_protected"),
         Added { name: "link", kind: "String", after: "mtu", doc: "`up`, `down` or `unknown`." },

@@ -6,6 +6,7 @@
 mod changes;
 mod failures;
 mod firewall;
+mod subnet;
 
 use asterism_api::{Client, client};
 use asterism_model::AccessRole;

@@ -37,6 +37,7 @@ pub fn firewall(network: &Name, firewall: &Firewall) -> v1::Firewall {
         groups: policy.groups.iter().map(group).collect(),
         addresses: policy.addresses.iter().map(declared).collect(),
         macs: policy.macs.iter().map(declared).collect(),
+        assigned_addresses: policy.assigned_addresses,
         limits: policy.limits.as_ref().map(|limits| v1::FirewallLimits {
             max_broadcasts: limits.max_broadcasts,
             max_macs: limits.max_macs,
@@ -93,6 +94,7 @@ fn edit_from_proto(message: &v1::FirewallEdit) -> Result<Edit, FieldError> {
             vm: parse("addresses.selector", &it.selector)?,
             addresses: parse_all("addresses.addresses", &it.addresses)?,
         },
+        Message::AssignedAddresses(holds) => Edit::AssignedAddresses(*holds),
         Message::Macs(it) => Edit::Macs {
             vm: parse("macs.selector", &it.selector)?,
             macs: parse_all("macs.addresses", &it.addresses)?,
@@ -129,6 +131,7 @@ fn edit_to_proto(edit: &Edit) -> Option<Message> {
         Edit::Fail(fail) => Message::Fail(fail.to_string()),
         Edit::Routers(routers) => Message::Routers(Routers { selectors: texts(routers) }),
         Edit::Addresses { vm, addresses } => Message::Addresses(declared((vm, addresses))),
+        Edit::AssignedAddresses(holds) => Message::AssignedAddresses(*holds),
         Edit::Macs { vm, macs } => Message::Macs(declared((vm, macs))),
         Edit::SetLimits(change) => Message::SetLimits(SetLimits {
             max_broadcasts: change.max_broadcasts,

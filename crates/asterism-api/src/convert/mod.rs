@@ -20,6 +20,7 @@ mod role;
 mod settings;
 mod shape;
 mod sharing;
+mod subnet;
 #[cfg(test)]
 mod tests;
 mod topology;

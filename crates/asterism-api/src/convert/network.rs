@@ -8,7 +8,7 @@ use asterism_model::{
 
 use super::{
     FieldError, bytes_of_packet, enums::known, firewall, gateway, parse, parse_map, parse_name,
-    parse_optional, shape, sharing,
+    parse_optional, shape, sharing, subnet,
 };
 use crate::{ApiError, v1};
 
@@ -27,6 +27,7 @@ pub(super) fn spec_from_proto(message: &v1::CreateNetwork) -> Result<NetworkSpec
         pools: parse_map("pools", &message.pools, attachment_from_proto)?,
         preferred_pool: parse_optional("preferred_pool", message.preferred_pool.as_ref())?,
         gateway: message.gateway.as_ref().map(gateway::from_proto).transpose()?,
+        subnet: message.subnet.as_ref().map(subnet::from_proto).transpose()?.map(Box::new),
         is_encrypted: message.is_encrypted,
         authentication: known::<v1::Authentication>("authentication", message.authentication)?
             .unwrap_or_default(),
@@ -44,6 +45,7 @@ pub fn spec_to_proto(spec: &NetworkSpec) -> v1::CreateNetwork {
         pools: attachments_to_proto(&spec.pools),
         preferred_pool: spec.preferred_pool.as_ref().map(Name::to_string),
         gateway: spec.gateway.as_ref().map(gateway::to_proto),
+        subnet: spec.subnet.as_deref().map(subnet::to_proto),
         detection: v1::Detection::from(spec.detection).into(),
         tunnels: sharing::to_proto(spec.tunnels),
         shape: shape::to_proto(spec.shape),
@@ -69,6 +71,7 @@ pub(super) fn change_from_proto(message: &v1::UpdateNetwork) -> Result<NetworkCh
             .map(|(index, name)| parse(&format!("remove_pools[{index}]"), name))
             .collect::<Result<_, _>>()?,
         gateway: gateway::change_from_proto(message)?,
+        subnet: subnet::change_from_proto(message)?,
         prefer_hosts: parse_map("prefer_hosts", &message.prefer_hosts, preference_from_proto)?,
         prefer_pool: match &message.prefer_pool {
             Some(preference) => {
@@ -98,6 +101,8 @@ pub fn change_to_proto(network: &Name, change: &NetworkChange) -> v1::UpdateNetw
         is_encrypted: change.is_encrypted,
         gateway: change.gateway.as_ref().and_then(Option::as_ref).map(gateway::to_proto),
         remove_gateway: change.gateway == Some(None),
+        subnet: change.subnet.as_ref().and_then(Option::as_deref).map(subnet::change_to_proto),
+        remove_subnet: change.subnet == Some(None),
         authentication: change
             .authentication
             .map_or(v1::Authentication::Unspecified, v1::Authentication::from)
@@ -188,6 +193,7 @@ pub fn network(state: &NetworkState, network: &PrivateNetwork) -> v1::Network {
         vms: Vec::new(),
         silent_pools: Vec::new(),
         firewall: network.policy().map(|policy| firewall::summary(policy)),
+        subnet: subnet::of_network(network, state.clock()),
         still_open: Vec::new(),
         failover_risks: Vec::new(),
         bridges: bridges.collect(),

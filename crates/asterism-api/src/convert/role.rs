@@ -67,6 +67,7 @@ mod tests {
         }
         let attachment = PoolAttachmentSpec { transport: "lan".parse().unwrap(), preferred_host: None };
         operations.push(Operation::CreateNetwork(asterism_model::NetworkSpec {
+            subnet: None,
             name: name("blue"),
             encapsulation: asterism_model::Encapsulation::Vxlan,
             mtu: None,

@@ -1,12 +1,12 @@
 //! Tests round trips, field names in errors, and arbitrary input.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::Ipv4Addr};
 
 use asterism_model::{
     Authentication, Command, Datapath, Detection, Drain, DrainExtent, Encapsulation, HostChange, HostId,
     HostRef, HostSpec, Mode, Name, NetworkChange, NetworkSpec, NetworkState, Operation, OvsdbEndpoint,
     PoolAttachmentSpec, RequestId, Resilience, SessionId, SettingsChange, Shape, Timestamp, Transport,
-    TransportChange, TransportName, TunnelMode, Vni,
+    TransportChange, TransportName, TunnelMode, Vni, addresses::SubnetChange, firewall::Selector,
 };
 use expect_test::expect;
 use proptest::{collection::btree_map, collection::vec, option, prelude::*};
@@ -86,6 +86,19 @@ fn authentication() -> impl Strategy<Value = Authentication> {
 }
 
 prop_compose! {
+    fn subnet_change()(
+        prefix in option::of(Just("10.7.0.0/16")),
+        range in option::of(option::of(Just("10.7.1.1-10.7.2.9"))),
+        router in option::of(option::of(any::<Ipv4Addr>())),
+        dns in option::of(vec(any::<Ipv4Addr>(), 0..3)),
+        pins in btree_map(name().prop_map(|it| Selector::Vm(it.to_string())), option::of(any::<Ipv4Addr>()), 0..3),
+    ) -> Box<SubnetChange> {
+        let (prefix, range) = (prefix.map(|it| it.parse().unwrap()), range.map(|it| it.map(|it| it.parse().unwrap())));
+        SubnetChange { prefix, range, router, dns, pins }.into()
+    }
+}
+
+prop_compose! {
     fn network_spec()(
         name in name(),
         encapsulation in proptest::sample::select(Encapsulation::ALL.to_vec()),
@@ -94,9 +107,10 @@ prop_compose! {
         (resilience, detection, shape) in (resilience(), detection(), shape()),
         (pools, preferred_pool) in (attachments(), option::of(name())),
         (is_encrypted, authentication) in (any::<bool>(), authentication()),
-        tunnels in tunnels(),
+        (tunnels, subnet) in (tunnels(), option::of(subnet_change())),
     ) -> NetworkSpec {
         NetworkSpec {
+            subnet: subnet.and_then(|it| it.applied_to(None).ok()).map(Box::new),
             name,
             encapsulation,
             mtu,
@@ -125,9 +139,10 @@ prop_compose! {
         (set_pools, remove_pools) in (attachments(), vec(name(), 0..3)),
         prefer_hosts in btree_map(name(), option::of(name()), 0..3),
         prefer_pool in option::of(option::of(name())),
-        tunnels in tunnels(),
+        (tunnels, subnet) in (tunnels(), option::of(option::of(subnet_change()))),
     ) -> NetworkChange {
         NetworkChange {
+            subnet,
             mtu,
             resilience,
             detection,
@@ -247,6 +262,7 @@ proptest! {
         };
         let attachment = v1::PoolAttachment { transport: texts[3].clone(), preferred_host: Some(texts[4].clone()) };
         let network = v1::CreateNetwork {
+subnet: None,
             name: texts[0].clone(),
             encapsulation: choice,
             mtu: Some(numbers[0]),

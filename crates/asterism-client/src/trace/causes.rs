@@ -93,6 +93,13 @@ fn on_path(problem: &Problem, path: &Path<'_>, ends: Ends<'_>) -> Option<Problem
             || here.any(|end| problem.ports.is_empty() || problem.ports.contains(&end.port));
         return applies.then(|| problem.clone());
     }
+    if matches!(problem.kind(), Kind::NoDhcp | Kind::FewAddresses) {
+        // Running VMs keep their addresses.
+        return None;
+    }
+    if matches!(problem.kind(), Kind::NoAddress | Kind::DuplicateAddress) {
+        return here.any(|end| problem.ports.contains(&end.port)).then(|| problem.clone());
+    }
     let is_elsewhere = problem.is_local && here.clone().next().is_none();
     if is_elsewhere
         || matches!(problem.kind(), Kind::Exposed | Kind::StillOpen | Kind::LateLearning)

@@ -122,7 +122,7 @@ async fn find(client: &mut Client, what: &str) -> Result<End, TraceError> {
             answer.other_bridges_on.join(", ")
         ),
         [] if what.parse::<IpAddr>().is_ok() => {
-            "only guest tools in XCP-ng pools report addresses; try its MAC address, or POOL/HOST/PORT"
+            "addresses are known only from a subnet, or from guest tools in XCP-ng pools; try its MAC address, or POOL/HOST/PORT"
                 .to_owned()
         }
         [] => "if it is running, its interface is not attached to one".to_owned(),

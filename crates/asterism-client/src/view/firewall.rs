@@ -54,6 +54,7 @@ impl FirewallView {
             rows.push(("limits", format!("{max_broadcasts} broadcasts a second, {max_macs} MAC addresses")));
             rows.push(("exempt", names(exempt)));
         }
+        rows.extend(self.assigned_addresses.then(|| ("assigned addresses", "VMs are held to them".into())));
         rows.extend((refused > 0).then_some(("refused", hint)));
         rows.extend((self.forged_frames > 0).then(|| ("forged frames", self.forged_frames.to_string())));
         rows.extend(

@@ -112,7 +112,7 @@ impl NetworkForecastView {
 
 impl ControllersView {
     fn text(&self) -> String {
-        let Self { voters, voters_left, has_quorum, leader_within_ms } = self;
+        let Self { voters, voters_left, has_quorum, leader_within_ms, without_dhcp } = self;
         let mut text = format!("controllers: {voters_left} of {voters} voters left");
         if let Some(within) = leader_within_ms {
             text.push_str(&format!(", a new leader within {within} ms"));
@@ -122,6 +122,13 @@ impl ControllersView {
                 ", no quorum: nothing can be changed, and failed centers are not replaced; networks keep working, \
                 with failover by the switches alone",
             );
+        }
+        if !without_dhcp.is_empty() {
+            text.push_str(&format!(
+                "\nDHCP in {}: running VMs keep their addresses. Until a controller leads, VMs that start get none, \
+                and some that migrate lose theirs",
+                first_names(without_dhcp, 10)
+            ));
         }
         text + "\n"
     }

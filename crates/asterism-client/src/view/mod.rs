@@ -37,6 +37,7 @@ pub mod settings;
 pub mod shape;
 pub mod sharing;
 pub mod snapshot;
+pub mod subnet;
 #[cfg(test)]
 mod tests;
 pub mod topology;

@@ -13,6 +13,7 @@ use super::{
     pool_vm::{PoolVmView, listed},
     shape::{ConversionView, shape_word},
     sharing::{SharingView, mode_word},
+    subnet::SubnetView,
     vm::{self, VmView},
 };
 use crate::output::table::{list, names, pairs};
@@ -221,6 +222,7 @@ impl View for NetworkView {
         rows.extend((!self.description.is_empty()).then(|| ("description", self.description.clone())));
         rows.extend(self.sharing.as_ref().map(|sharing| ("tunnels", sharing.text())));
         rows.extend(self.gateway.as_ref().map(|gateway| ("gateway", gateway.line())));
+        rows.extend(self.subnet.iter().flat_map(SubnetView::rows));
         rows.extend(self.firewall.as_ref().map(|firewall| ("firewall", firewall.text.clone())));
         rows.extend(self.still_open.iter().map(|text| ("still open", text.clone())));
         rows.extend(self.failover_text().map(|text| ("failover", text)));

@@ -22,7 +22,7 @@ impl Row for VmView {
         let host = self.host.clone() + &last_seen.unwrap_or_default();
         let waiting = if self.is_waiting { " (waiting)" } else { "" };
         let port = self.port.clone() + if self.error.is_empty() { waiting } else { " (no device)" };
-        [vm, &self.network, &host, &port, &self.mac, &self.addresses.join(","), &sent, &received]
+        [vm, &self.network, &host, &port, &self.mac, &self.all_addresses().join(","), &sent, &received]
             .map(String::clone)
             .to_vec()
     }
@@ -37,6 +37,12 @@ impl View for VmView {
 }
 
 impl VmView {
+    /// The assigned address, and then the others that the guest tools report.
+    fn all_addresses(&self) -> Vec<&str> {
+        let others = self.addresses.iter().filter(|it| Some(*it) != self.assigned_address.as_ref());
+        self.assigned_address.iter().chain(others).map(String::as_str).collect()
+    }
+
     pub(super) fn link(interface: &v1::VmInterface) -> String {
         interface.is_link_up.map_or("unknown", |is_up| if is_up { "up" } else { "down" }).into()
     }

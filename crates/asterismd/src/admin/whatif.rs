@@ -45,7 +45,7 @@ impl Forecaster {
     pub fn forecast(&self, view: &View, request: &v1::WhatIfRequest) -> Result<v1::Forecast, ApiError> {
         let state = &view.state;
         let Killed { hosts, links, controllers } = self.killed(state, &request.kill)?;
-        let controllers = self.controllers_left(&controllers);
+        let controllers = self.controllers_left(state, &controllers);
         let kill = Kill {
             hosts,
             links,
@@ -114,15 +114,18 @@ impl Forecaster {
     }
 
     /// Voters that fail, or that the leader already can't reach, are not left.
-    fn controllers_left(&self, killed: &BTreeSet<NodeId>) -> v1::ControllersForecast {
+    fn controllers_left(&self, state: &NetworkState, killed: &BTreeSet<NodeId>) -> v1::ControllersForecast {
         let Voters { all: voters, left } = self.consensus.voters_without(killed);
         let has_quorum = left > voters / 2;
         let is_leader_killed =
             self.consensus.status().leader.is_some_and(|leader| killed.contains(&leader.node));
+        let subnets = state.networks().values().filter(|it| it.subnet().is_some());
+        let without_dhcp = subnets.filter(|_| is_leader_killed || !has_quorum).map(|it| it.name.to_string());
         v1::ControllersForecast {
             voters: live::count(voters),
             voters_left: live::count(left),
             has_quorum,
+            without_dhcp: BTreeSet::from_iter(without_dhcp).into_iter().collect(),
             leader_within_ms: (is_leader_killed && has_quorum)
                 .then(|| millis(self.consensus.replica.timeouts().failover())),
         }

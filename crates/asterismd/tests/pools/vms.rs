@@ -25,6 +25,7 @@ fn attachment(pool: &str) -> (Name, PoolAttachmentSpec) {
 
 pub(super) fn create(network: &str, pool: &str) -> Operation {
     Operation::CreateNetwork(NetworkSpec {
+        subnet: None,
         shape: Default::default(),
         name: name(network),
         encapsulation: Encapsulation::Vxlan,

@@ -52,7 +52,7 @@ fn root_dies() -> ForecastView {
     };
     let safe = v1::NetworkForecast { network: "green".into(), pairs: 3, ..Default::default() };
     let controllers =
-        v1::ControllersForecast { voters: 3, voters_left: 1, has_quorum: false, leader_within_ms: None };
+        v1::ControllersForecast { voters: 3, voters_left: 1, has_quorum: false, ..Default::default() };
     ForecastView::from(v1::Forecast {
         networks: vec![network, safe],
         untouched: 4,

@@ -67,8 +67,8 @@ impl Moment<'_> {
         hosts
     }
 
-    /// The stage of a host that lacks the table of a touched firewall. Flows are part of programming a
-    /// network, unless the host has only a database so far.
+    /// The stage of a host that lacks the table of a touched firewall or subnet. Flows are part of
+    /// programming a network, unless the host has only a database so far.
     fn lacking_table(&self, touched: &Touched, lane: &LaneStatus) -> Option<(v1::Stage, String)> {
         let networks = if touched.hosts.contains(&lane.host) { &touched.rows } else { &touched.networks };
         let has_switch = lane.picture.as_ref().is_some_and(|it| it.ovs_version.is_some());
@@ -80,7 +80,8 @@ impl Moment<'_> {
             } else {
                 v1::Stage::Programmed
             };
-            Some((stage, format!("the firewall of {}: {lack}", self.view.state.network_label(*id))))
+            let network = self.view.state.networks().get(id)?;
+            Some((stage, format!("the {} of {}: {lack}", network.purpose_of_flows(), network.name)))
         });
         lacks.min()
     }

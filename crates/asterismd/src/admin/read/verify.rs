@@ -143,7 +143,7 @@ impl Reader {
             state.networks().contains_key(&duplicate.network) && scope.contains(duplicate.network)
         });
         for network in state.networks().values().filter(|it| scope.contains(it.id)) {
-            found.problems.extend(firewall::problems(state, leading, network, self.clock.heard()));
+            found.problems.extend(firewall::problems(state, leading, network, &self.clock));
         }
         for duplicate in duplicates {
             found.problems.extend(duplicate.problems_beside(state, &found.problems));

@@ -3,10 +3,13 @@
 use std::{
     cell::{LazyCell, OnceCell},
     collections::{BTreeMap, BTreeSet},
+    net::Ipv4Addr,
 };
 
 use asterism_api::{ApiError, convert, v1};
-use asterism_model::{Host, HostId, NetworkId, NetworkState, PrivateNetwork, observed::is_local_id};
+use asterism_model::{
+    Host, HostId, NetworkId, NetworkState, PrivateNetwork, firewall::Admission, observed::is_local_id,
+};
 use asterism_planner::{
     LaneStatus, SessionEvidence,
     vms::{Directory, VmPort, last_ports, ports, stranded},
@@ -155,8 +158,10 @@ impl<'a> Inventory<'a> {
         };
         let (host, port) = text.rsplit_once('/').unwrap_or_default();
         let by_host = |it: &VmPort<'_>| it.port == port && self.state.host_label(it.host) == host;
+        let (search, address) = (self.directory().search(text), text.parse().ok());
+        let exact = |it: &VmPort<'_>| search(it) || address.is_some() && self.assigned_address(it) == address;
         let filters: [&dyn Fn(&VmPort<'_>) -> bool; 4] =
-            [&self.directory().search(text), &by_pool, &by_host, &self.directory().search_loosely(text)];
+            [&exact, &by_pool, &by_host, &self.directory().search_loosely(text)];
         let mut results = filters.iter().map(|filter| Vec::from_iter(all.iter().copied().filter(filter)));
         let mut found = results.find(|found| !found.is_empty()).unwrap_or_default();
         let runs = |it: &VmPort<'_>| it.has_device() && self.leading.evidence.answers(it.host);
@@ -164,6 +169,14 @@ impl<'a> Inventory<'a> {
         let running: BTreeSet<_> = found.iter().filter(|it| runs(it)).map(ids).collect();
         found.retain(|it| runs(it) || !running.contains(&ids(it)));
         found
+    }
+
+    fn assigned_address(&self, port: &VmPort<'_>) -> Option<Ipv4Addr> {
+        let network = self.state.networks().get(&port.network)?;
+        let Admission::Member(mac) = network.member_record()?.admission(port.port, port.guest) else {
+            return None;
+        };
+        network.assigned_address(mac)
     }
 
     fn directory(&self) -> &Directory<'a> {
@@ -185,10 +198,8 @@ impl<'a> Inventory<'a> {
         interfaces
     }
 
-    fn interface(
-        &self,
-        VmPort { network, host, port, guest, is_waiting }: VmPort<'_>,
-    ) -> Option<v1::VmInterface> {
+    fn interface(&self, found: VmPort<'_>) -> Option<v1::VmInterface> {
+        let VmPort { network, host, port, guest, is_waiting } = found;
         Some(v1::VmInterface {
             network: self.state.networks().get(&network)?.name.to_string(),
             host: self.state.host_label(host),
@@ -205,6 +216,7 @@ impl<'a> Inventory<'a> {
                 .flatten()
                 .map(ToString::to_string)
                 .collect(),
+            assigned_address: self.assigned_address(&found).map(|it| it.to_string()),
             mtu: guest.mtu.map(u32::from),
             is_link_up: guest.is_link_up,
             error: guest.error.clone().unwrap_or_default(),

@@ -1,4 +1,4 @@
-//! Checks a firewall against what XCP-ng pools show, and against the leader's certificate.
+//! Checks a firewall or a subnet against what XCP-ng pools show, and against the leader's certificate.
 
 use asterism_api::ApiError;
 use asterism_model::{FeatureLevel, NetworkState, Operation, OvsdbEndpoint, PrivateNetwork, Refusal};
@@ -19,7 +19,7 @@ impl Writer {
         }
         let is_client_only = shown.leading.as_ref().is_some_and(|it| it.firewalls.is_client_only);
         if !is_client_only && state.pools().values().all(|pool| pool.xapi().is_none())
-            || !may_start_firewall(state, operation)
+            || !may_start_flows(state, operation)
         {
             return Ok(Vec::new());
         }
@@ -28,9 +28,7 @@ impl Writer {
             needs_tls(next, it) && !state.networks().get(&it.id).is_some_and(|old| needs_tls(state, old))
         };
         if is_client_only && let Some(network) = next.networks().values().find(starts_tls) {
-            return Err(
-                Refusal::Firewall { network: network.name.clone(), problem: CLIENT_ONLY.into() }.into()
-            );
+            return Err(network.refusal_of_flows(CLIENT_ONLY.into()).into());
         }
         Ok(admit_firewalls(state, next, &require_leading(&shown)?.pool_pictures())?)
     }
@@ -47,15 +45,19 @@ fn needs_outside(state: &NetworkState, operation: &Operation) -> bool {
 }
 
 fn needs_tls(state: &NetworkState, network: &PrivateNetwork) -> bool {
-    network.active_firewall().is_some()
+    network.has_flows()
         && state.participants_of(network).any(|host| matches!(host.ovsdb, OvsdbEndpoint::Ssl(_)))
 }
 
-fn may_start_firewall(state: &NetworkState, operation: &Operation) -> bool {
+fn may_start_flows(state: &NetworkState, operation: &Operation) -> bool {
     if let Operation::Batch(batch) = operation {
-        batch.steps().iter().any(|step| may_start_firewall(state, &step.operation))
+        batch.steps().iter().any(|step| may_start_flows(state, &step.operation))
     } else if let Operation::UpdateNetwork { network, change } = operation {
-        !change.set_pools.is_empty() && state.network_named(network).is_some_and(|it| it.firewall.is_some())
+        change.subnet.is_some()
+            || !change.set_pools.is_empty()
+                && state.network_named(network).is_some_and(|it| it.member_record().is_some())
+    } else if let Operation::CreateNetwork(spec) = operation {
+        spec.subnet.is_some()
     } else {
         matches!(operation, Operation::ChangeFirewall(_) | Operation::RestoreNetwork { .. })
     }

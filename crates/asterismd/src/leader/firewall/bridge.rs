@@ -42,6 +42,15 @@ pub struct Bridge {
     _session: JoinSet<()>,
 }
 
+/// What keeps the leader from acting on bridges.
+#[derive(Clone, Copy)]
+pub struct Restraint {
+    /// The leader changes nothing on hosts.
+    pub is_held: bool,
+    /// The leader may lack changes, and so hands out no addresses.
+    pub may_be_behind: bool,
+}
+
 impl Bridge {
     pub fn start(
         news: Arc<Notify>,
@@ -97,7 +106,7 @@ impl Bridge {
         network: NetworkId,
         rules: &Arc<Rules>,
         lane: Option<&LaneStatus>,
-        is_held: bool,
+        Restraint { is_held, may_be_behind }: Restraint,
     ) -> Option<Lack> {
         let picture = lane.filter(|lane| lane.evidence.answers()).and_then(|lane| lane.picture.as_ref());
         let table = lane
@@ -105,8 +114,12 @@ impl Bridge {
             .filter(|_| rules.firewall.is_ready)
             .and_then(|(lane, it)| self.derive(network, rules, lane, it));
         let may_write = table.is_some() && !is_held && lane.is_some_and(is_claimed);
-        let order = Order { table: self.table.as_ref().map(|(table, _)| Arc::clone(table)), may_write };
-        let key = |it: &Order| (it.table.as_ref().map(Arc::as_ptr), it.may_write);
+        let answers_by = (!may_be_behind).then(|| Arc::clone(rules));
+        let order =
+            Order { table: self.table.as_ref().map(|(table, _)| Arc::clone(table)), may_write, answers_by };
+        let key = |it: &Order| {
+            (it.table.as_ref().map(Arc::as_ptr), it.may_write, it.answers_by.as_ref().map(Arc::as_ptr))
+        };
         if key(&order) != key(&self.orders.borrow()) {
             self.orders.send_replace(order);
         }
@@ -157,6 +170,7 @@ impl Bridge {
             lapses: self.lapses,
             accidents: self.report.accidents.clone(),
             forgeries: self.report.forgeries.clone(),
+            claims: self.report.claims.clone(),
             lacks_meters: self.report.lacks_meters,
             last_rules,
             is_confirmed: self.confirmed.is_some(),

@@ -1,8 +1,11 @@
-//! The leader's side of firewalls: bridges call it, and get their flows (ADR 56).
+//! The leader's side of firewalls and subnets: bridges call it, and get their flows (ADR 56) and the answers
+//! to DHCP (ADR 64).
 //!
 //! The leader's loop calls `Firewalls::update` with each view. That only compares and gives orders. TLS,
 //! compiling and writing run on another thread, and delay no failover.
 
+mod addresses;
+mod answers;
 mod bridge;
 mod forged;
 mod problems;
@@ -15,6 +18,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+use asterism_dhcp::Server;
 use asterism_model::{HostId, Mode, NetworkId, NetworkState};
 use tokio::{runtime::Handle, sync::Notify};
 use tracing::{info_span, warn};
@@ -30,7 +34,7 @@ use crate::{
         openflow::{Bridges, Switchboard},
     },
 };
-use bridge::Bridge;
+use bridge::{Bridge, Restraint};
 use session::Rules;
 
 /// The firewalls of one leadership. Dropping this closes their connections; the flows stay.
@@ -64,9 +68,9 @@ impl Firewalls {
         leading: &LeadingView,
         calls: &Switchboard,
     ) -> FirewallView {
-        let is_held = state.settings().mode == Mode::ReadOnly
-            || leading.suspects_loss
-            || !leading.lost_changes.is_empty();
+        let may_be_behind = leading.suspects_loss || !leading.lost_changes.is_empty();
+        let restraint =
+            Restraint { is_held: may_be_behind || state.settings().mode == Mode::ReadOnly, may_be_behind };
         let mut view = FirewallView { is_client_only: calls.is_client_only(), bridges: BTreeMap::new() };
         for (&(network, host), bridge) in &mut self.bridges {
             let Some(rules) = self.rules.get(&network) else { continue };
@@ -75,28 +79,29 @@ impl Firewalls {
                 warn!(network, host, "other software has changed the flows of a firewall");
                 self.counters.firewall_edits.inc();
             }
-            let lack = match (bridge.steer(network, rules, leading.lane(host), is_held), calls.why_deaf(host))
-            {
-                (Some(Lack::Rows | Lack::NoCall { .. }), Some(why)) => Some(Lack::NoPort(why.clone())),
-                (Some(Lack::NoCall { target, failure }), None) => {
-                    let failure = calls.failure(host).or(failure);
-                    Some(Lack::NoCall { target, failure })
-                }
-                (lack, _) => lack,
-            };
+            let lack =
+                match (bridge.steer(network, rules, leading.lane(host), restraint), calls.why_deaf(host)) {
+                    (Some(Lack::Rows | Lack::NoCall { .. }), Some(why)) => Some(Lack::NoPort(why.clone())),
+                    (Some(Lack::NoCall { target, failure }), None) => {
+                        let failure = calls.failure(host).or(failure);
+                        Some(Lack::NoCall { target, failure })
+                    }
+                    (lack, _) => lack,
+                };
             view.bridges.entry(network).or_default().insert(host, bridge.view(lack, self.clock.tick()));
         }
         view
     }
 
-    /// Keeps one session for each host of each network with a firewall.
+    /// Keeps one session for each host of each network with a firewall or a subnet.
     pub(super) fn follow(&mut self, state: &NetworkState) -> Bridges {
         let _for_tasks = self.thread.enter();
         let (mut rules, mut bridges) = (take(&mut self.rules), take(&mut self.bridges));
         for network in state.networks().values() {
-            let Some(firewall) = network.active_firewall() else { continue };
-            let same = rules.remove(&network.id).filter(|it| it.firewall == *firewall);
-            let new = || Arc::new(Rules { firewall: firewall.clone(), policy: OnceLock::new() });
+            let Some(firewall) = network.member_record().filter(|_| network.has_flows()) else { continue };
+            let dhcp = Server::of(network);
+            let same = rules.remove(&network.id).filter(|it| it.firewall == *firewall && it.dhcp == dhcp);
+            let new = || Arc::new(Rules { firewall: firewall.clone(), dhcp, policy: OnceLock::new() });
             self.rules.insert(network.id, same.unwrap_or_else(new));
             for key in state.participants_of(network).map(|host| (network.id, host.id)) {
                 // A session ends only by a panic.

@@ -1,4 +1,4 @@
-//! What `verify` reports about a network's firewall. Alarms follow from it.
+//! What `verify` reports about a network's firewall and the flows of its subnet. Alarms follow from it.
 
 use std::time::Duration;
 
@@ -15,11 +15,12 @@ use asterism_planner::{
     vms::firewall_conflicts,
 };
 
-use super::{Lack, forged, view::BridgeView};
-use crate::leader::LeadingView;
+use super::{Lack, addresses, forged, view::BridgeView};
+use crate::{base::clock::Clock, leader::LeadingView};
 
 pub const CLIENT_ONLY: &str = "switches can't call the leader, because its `ovsdb.tls.cert` does not allow server \
     use: run `asterctl pki renew ovsdb`, and copy both files to each controller";
+const REFUSED_METER: &str = "check the log of its ovs-vswitchd, and restart it";
 
 /// How long a host may take for a table. A switch calls every 2 s.
 const COME_UP: Duration = Duration::from_secs(10);
@@ -32,22 +33,30 @@ pub fn problems(
     state: &NetworkState,
     leading: &LeadingView,
     network: &PrivateNetwork,
-    now: Tick,
+    clock: &Clock,
 ) -> Vec<Problem> {
-    let Some(firewall) = network.active_firewall() else { return Vec::new() };
-    let mut inspector = Inspector { state, leading, network, firewall, found: Vec::new() };
+    let Some(firewall) = network.member_record().filter(|_| network.has_flows()) else { return Vec::new() };
+    let (now, purpose) = (clock.heard(), network.purpose_of_flows());
+    let found = addresses::problems(state, leading, network, clock.wall());
+    let mut inspector = Inspector { state, leading, network, firewall, found };
     for (host, bridge) in leading.firewalls.of(network.id) {
         inspector.inspect_table(host, bridge, now);
         if bridge.edited_at.is_some_and(|at| now < at + EDIT_MEMORY) {
             let repair = if bridge.lack.is_none() { "; the leader has restored them" } else { "" };
-            let text = format!("other software changed the flows of the firewall{repair}");
+            let text = format!("other software changed the flows of the {purpose}{repair}");
             let remedy =
                 "find what runs `ovs-ofctl` or sets `fail_mode` there; until each repair, rules may not hold";
             inspector.report(Harm::Risk, Kind::FirewallTampered, Some(host), &text, remedy);
         }
-        inspector.inspect_forgeries(host, bridge);
-        inspector.inspect_ports(host, bridge);
-        inspector.inspect_limits(host, bridge);
+        if bridge.lacks_meters && network.subnet().is_some() {
+            let text = "VMs that start get no address, since the switch has refused a meter";
+            inspector.report(Harm::Risk, Kind::NoDhcp, Some(host), text, REFUSED_METER);
+        }
+        if network.active_firewall().is_some() {
+            inspector.inspect_forgeries(host, bridge);
+            inspector.inspect_ports(host, bridge);
+            inspector.inspect_limits(host, bridge);
+        }
     }
     for (pool, picture) in
         leading.pool_pictures().into_iter().filter(|(pool, _)| network.pools.contains_key(pool))
@@ -56,7 +65,9 @@ pub fn problems(
             inspector.report(Harm::Risk, Kind::FirewallTampered, None, &text, "");
         }
     }
-    inspector.inspect_pools(now);
+    if network.active_firewall().is_some() {
+        inspector.inspect_pools(now);
+    }
     inspector.found
 }
 
@@ -102,9 +113,11 @@ impl Inspector<'_> {
 
     fn inspect_table(&mut self, host: HostId, bridge: &BridgeView, now: Tick) {
         let Some(lack) = &bridge.lack else { return };
+        let has_firewall = self.network.active_firewall().is_some();
         let remedy = match lack {
             // Other problems tell all about these.
             Lack::NoBridge | Lack::Silent { had_rules: true } => return,
+            Lack::Silent { .. } if !has_firewall => return,
             Lack::Silent { .. } if self.leading.lane(host).is_none_or(|lane| lane.is_untried()) => return,
             Lack::Silent { .. } => {
                 "it gets them when it answers; until then, its VMs may reach each other by older rules"
@@ -127,8 +140,14 @@ impl Inspector<'_> {
             Some(_) if self.is_enforced() => (Harm::Loss, remedy),
             Some(_) | None => (Harm::Risk, remedy),
         };
-        let text = format!("the firewall's current rules are not confirmed: {lack}");
-        self.report(harm, Kind::FirewallOutdated, Some(host), &text, remedy);
+        let (rules, dhcp) =
+            ("the firewall's current rules are not confirmed", "VMs that start may get no address");
+        let (kind, text) = match (has_firewall, self.network.subnet()) {
+            (true, None) => (Kind::FirewallOutdated, format!("{rules}: {lack}")),
+            (true, Some(_)) => (Kind::FirewallOutdated, format!("{rules}, and {dhcp}: {lack}")),
+            (false, _) => (Kind::NoDhcp, format!("{dhcp}: {lack}")),
+        };
+        self.report(harm, kind, Some(host), &text, remedy);
     }
 
     fn inspect_forgeries(&mut self, host: HostId, bridge: &BridgeView) {
@@ -205,13 +224,7 @@ impl Inspector<'_> {
         }
         if bridge.lacks_meters {
             let text = "broadcasts have no limit, since the switch has refused a meter";
-            self.report(
-                Harm::Risk,
-                Kind::FirewallOutdated,
-                Some(host),
-                text,
-                "check the log of its ovs-vswitchd, and restart it",
-            );
+            self.report(Harm::Risk, Kind::FirewallOutdated, Some(host), text, REFUSED_METER);
         }
         for &Accident { port, reason } in &bridge.accidents {
             let Some(port) = self.port_name(host, port) else { continue };

@@ -1,4 +1,5 @@
-//! The task of one bridge: it dumps the flows, and writes their difference to the table as one bundle.
+//! The task of one bridge: it dumps the flows, and writes their difference to the table as one bundle. In
+//! between, it answers DHCP.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,11 +10,13 @@ use std::{
 };
 
 use anyhow::Result;
+use asterism_dhcp::Server;
 use asterism_firewall::{
-    Accident, Accidents, Counters, Forgeries, Forgery, LEASE_RENEWAL, Load, Mirror, PIN_COOKIE, Policy,
-    Ports, compile, has_rules, outdated_drops, pause_records, read, waiting_lease,
+    Accident, Accidents, Claims, Counters, DropReason, Forgeries, Forgery, LEASE_RENEWAL, Load, Mirror,
+    PIN_COOKIE, Policy, Ports, claims, claims_cookie, compile, has_rules, outdated_drops, pause_records,
+    read, waiting_lease, with_dhcp,
 };
-use asterism_model::firewall::Firewall;
+use asterism_model::firewall::{Firewall, FirewallMode};
 use asterism_openflow::{Flow, FlowStats, Request, SwitchError};
 use tokio::{
     sync::{Notify, mpsc, oneshot, watch},
@@ -21,6 +24,7 @@ use tokio::{
 };
 use tracing::debug;
 
+use super::answers::answer;
 use crate::leader::openflow::Connection;
 
 /// Switches report no added or edited flows, so they are dumped this often.
@@ -31,9 +35,11 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 /// The same factor while somebody waits for the counters.
 const SHARE_WHEN_ASKED: u32 = 4;
 
-/// One version of a network's firewall.
+/// One version of a network's firewall and subnet.
 pub struct Rules {
+    /// In mode `off` if the network has flows only for its subnet.
     pub firewall: Firewall,
+    pub dhcp: Option<Server>,
     /// The first session derives it, outside the leader's loop.
     pub policy: OnceLock<Policy>,
 }
@@ -50,6 +56,9 @@ pub struct Table {
 pub struct Order {
     pub table: Option<Arc<Table>>,
     pub may_write: bool,
+    /// The newest rules, unless the leader may have lost changes. `table` has older ones while the host's
+    /// OVSDB does not answer.
+    pub answers_by: Option<Arc<Rules>>,
 }
 
 #[derive(Clone, Default)]
@@ -70,6 +79,8 @@ pub struct Report {
     pub accidents: BTreeSet<Accident>,
     /// The OpenFlow ports that are cut off by a forged address. Only a later dump changes them.
     pub forgeries: BTreeMap<u16, Forgery>,
+    /// Only a later dump or an offer changes them.
+    pub claims: Claims,
     /// The switch has refused a meter, so this connection writes its table without them.
     pub lacks_meters: bool,
 }
@@ -81,8 +92,11 @@ struct Dumps {
     accidents: Accidents,
     forgeries: Forgeries,
     had_no_rules: bool,
-    /// Whether the bridge has or had limits.
+    /// Whether the bridge has or had limits or a subnet.
     has_meters: bool,
+    /// Whether this connection has tied the flows for DHCP to their meters. A restarted switch restores such
+    /// flows without them, and no dump shows whether a flow is older than its meter.
+    are_requests_metered: bool,
     /// The flows that keep the switch from recording while its records are full.
     pauses: Vec<Flow>,
     /// The cookies of learned flows that the next bundle deletes.
@@ -102,6 +116,10 @@ pub struct Session {
 }
 
 impl Rules {
+    pub fn is_filtering(&self) -> bool {
+        self.firewall.policy().mode != FirewallMode::Off
+    }
+
     pub fn fails_closed(&self) -> bool {
         self.firewall.policy().fails_closed()
     }
@@ -121,6 +139,9 @@ impl Table {
             [&old.ports, &self.ports],
         );
         cookies.extend((old.ports != self.ports).then_some(PIN_COOKIE));
+        if old.rules.firewall.assigned != self.rules.firewall.assigned {
+            cookies.push(DropReason::UndeclaredAddress.cookie());
+        }
         cookies
     }
 
@@ -145,8 +166,8 @@ impl Session {
                     let (failure, refusal) = (Some(error.to_string()), error.downcast().ok());
                     self.tell(|it| {
                         let (edits, lapses, counters) = (it.edits, it.lapses, it.counters.take());
-                        let forgeries = take(&mut it.forgeries);
-                        *it = Report { failure, refusal, edits, lapses, counters, forgeries, ..Report::default() };
+                        let (forgeries, claims) = (take(&mut it.forgeries), take(&mut it.claims));
+                        *it = Report { failure, refusal, edits, lapses, counters, forgeries, claims, ..Report::default() };
                     });
                     call = calls.recv().await;
                 }
@@ -160,17 +181,15 @@ impl Session {
         let (mut due, mut earliest, mut asking) = (start, start, Vec::new());
         let (lease, mut renewal) = (waiting_lease(), start);
         loop {
-            if connection.attend().await? {
-                due = start;
-            }
-            let Order { table, may_write } = self.orders.borrow_and_update().clone();
+            let Order { table, may_write, .. } = self.orders.borrow_and_update().clone();
             let needs_lease = may_write && table.as_ref().is_some_and(|it| !it.ports.waiting.is_empty());
             if let Some(table) = table {
                 let old = compiled.replace(Arc::clone(&table));
                 if !old.as_ref().is_some_and(|old| Arc::ptr_eq(old, &table)) {
                     mirror.want(self.flows(&table, &dumps));
                     dumps.stale.extend(old.iter().flat_map(|old| table.outdates(old)));
-                    dumps.has_meters |= table.rules.firewall.policy().limits.is_some();
+                    dumps.has_meters |=
+                        table.rules.firewall.policy().limits.is_some() || table.rules.dhcp.is_some();
                 }
                 if due <= Instant::now() || old.is_some_and(|old| old.is_secure != table.is_secure) {
                     let began = Instant::now();
@@ -183,6 +202,13 @@ impl Session {
                 let mut has_table = changes.is_empty();
                 changes.extend(dumps.stale.iter().map(|&cookie| Request::Delete { cookie }));
                 changes.extend(dumps.closed.iter().map(Request::DeleteExactly));
+                if !dumps.are_requests_metered {
+                    let shown = mirror
+                        .table()
+                        .iter()
+                        .filter(|it| it.controller_meter().is_some() && mirror.has(it.cookie()));
+                    changes.extend(shown.map(Request::Add));
+                }
                 // A bridge that lacks other flows may have lost the lease too.
                 if needs_lease && (renewal <= Instant::now() || !has_table) {
                     changes.push(Request::Add(&lease));
@@ -199,7 +225,7 @@ impl Session {
                         mirror.commit();
                         dumps.stale.clear();
                         dumps.closed.clear();
-                        has_table = true;
+                        (has_table, dumps.are_requests_metered) = (true, true);
                         if !unused.is_empty() {
                             connection.send(unused).await?;
                         }
@@ -209,17 +235,42 @@ impl Session {
                     self.tell(|it| (it.table, it.failure, it.refusal) = (Some(table), None, None));
                 }
             }
-            tokio::select! {
-                news = connection.news() => news?,
-                changed = self.orders.changed() => changed?,
-                Some(question) = self.questions.recv() => {
-                    asking.extend(compiled.is_some().then_some(question));
-                    due = due.min(earliest);
+            // A frame of a guest costs only its answer, and no comparison of tables.
+            loop {
+                tokio::select! {
+                    news = connection.news() => {
+                        news?;
+                        let has_stale_claims = self.answer_guests(&mut connection, &mut dumps).await?;
+                        if connection.attend().await? {
+                            due = start;
+                        } else if !has_stale_claims {
+                            continue;
+                        }
+                    }
+                    changed = self.orders.changed() => changed?,
+                    Some(question) = self.questions.recv() => {
+                        asking.extend(compiled.is_some().then_some(question));
+                        due = due.min(earliest);
+                    }
+                    () = sleep_until(due), if compiled.is_some() => {}
+                    () = sleep_until(renewal), if needs_lease => {}
                 }
-                () = sleep_until(due), if compiled.is_some() => {}
-                () = sleep_until(renewal), if needs_lease => {}
+                break;
             }
         }
+    }
+
+    /// Returns whether a guest has given up addresses that the switch must forget.
+    async fn answer_guests(&self, connection: &mut Connection, dumps: &mut Dumps) -> Result<bool> {
+        let Order { table, answers_by, .. } = self.orders.borrow().clone();
+        let server = answers_by.as_ref().and_then(|rules| rules.dhcp.as_ref());
+        let mut starting = answer(connection, server.zip(table.as_ref().map(|it| &it.ports))).await?;
+        starting.retain(|(_, mac)| self.report.borrow().claims.contains_key(mac));
+        for (port, mac) in &starting {
+            dumps.stale.insert(claims_cookie(*port));
+            self.tell(|it| _ = it.claims.remove(mac));
+        }
+        Ok(!starting.is_empty())
     }
 
     /// Returns whether the bundle was committed. The leader may lose its right while it is sent.
@@ -236,9 +287,13 @@ impl Session {
     }
 
     fn flows(&self, table: &Table, dumps: &Dumps) -> Vec<Flow> {
-        let mut flows = compile(table.policy(), &table.ports);
+        let Table { rules, ports, .. } = table;
+        let mut flows = if rules.is_filtering() { compile(table.policy(), ports) } else { Vec::new() };
+        if let Some(server) = &rules.dhcp {
+            flows = with_dhcp(flows, &server.subnet, &server.assignments, ports);
+        }
         if self.report.borrow().lacks_meters {
-            flows.retain(|flow| flow.meter().is_none());
+            flows.retain(|flow| flow.meter().is_none() && flow.controller_meter().is_none());
         }
         flows.extend(dumps.pauses.iter().cloned());
         flows
@@ -257,7 +312,9 @@ impl Session {
         dumps.stale.extend(dump.iter().map(|flow| flow.cookie).find(|cookie| *cookie == PIN_COOKIE));
         let (is_edited, mut counters) = (mirror.observe(&dump), read(table.policy(), &dump));
         if dumps.has_meters {
-            counters.dropped.extend(connection.dump_meters().await?.dropped());
+            let meters = connection.dump_meters().await?;
+            counters.dropped.extend(meters.dropped().filter(|it| table.ports.vms.contains_key(&it.port)));
+            dumps.are_requests_metered &= !meters.leave_unlimited(mirror.table());
         }
         if replace(&mut dumps.pauses, pause_records(&counters)) != dumps.pauses {
             mirror.want(self.flows(table, dumps));
@@ -268,6 +325,10 @@ impl Session {
         dumps.closed = found.closed;
         if self.report.borrow().forgeries != found.cut_off {
             self.tell(|it| it.forgeries = found.cut_off);
+        }
+        let claims = claims(&table.ports, &dump);
+        if self.report.borrow().claims != claims {
+            self.tell(|it| it.claims = claims);
         }
         // Counters alone are no news: they change all the time.
         self.report.send_modify(|it| it.counters = Some(Arc::new(counters)));

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use asterism_firewall::{Accident, Counters, Forgery};
+use asterism_firewall::{Accident, Claims, Counters, Forgery};
 use asterism_model::{HostId, NetworkId, NetworkState, firewall::Firewall, unseen::StricterRules};
 use asterism_openflow::SwitchError;
 use asterism_planner::Tick;
@@ -25,7 +25,7 @@ const READ_DEADLINE: Duration = Duration::from_secs(1);
 /// Keeps a report far below the largest entry of the log. The next report has the rest.
 const MAX_CONFIRMED_NETWORKS: usize = 16;
 
-/// Has each host of each network in mode `audit` or `enforce`.
+/// Has each host of each network that has a subnet, or a firewall in mode `audit` or `enforce`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct FirewallView {
     /// Whether the leader has a certificate that switches refuse from a server.
@@ -42,6 +42,7 @@ pub(super) struct BridgeView {
     pub floods: BTreeMap<u16, u64>,
     pub accidents: BTreeSet<Accident>,
     pub forgeries: BTreeMap<u16, Forgery>,
+    pub claims: Claims,
     pub lacks_meters: bool,
     pub lapses: u64,
     pub last_rules: Option<Firewall>,
@@ -61,7 +62,7 @@ pub enum Lack {
     Held,
     #[error("the leader has not recorded the network's VMs yet")]
     Members,
-    #[error("its bridge is not set up for the firewall yet")]
+    #[error("its bridge is not set up to call the leader yet")]
     Rows,
     #[error("{0}")]
     NoPort(String),

@@ -1,10 +1,11 @@
 //! One OpenFlow connection. After any error it is dropped, which also discards an open bundle.
 
-use std::{mem::take, pin::Pin, time::Duration};
+use std::{collections::BTreeMap, mem::take, pin::Pin, time::Duration};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use asterism_deadline::timeout;
-use asterism_firewall::Meters;
+use asterism_dhcp::MAX_FRAME_BYTES;
+use asterism_firewall::{MAX_PORTS, Meters};
 use asterism_openflow::{Decoded, FlowStats, Reply, Request, decode};
 use asterism_ovsdb::connection::Stream;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf, split};
@@ -16,6 +17,9 @@ const SLOWEST_BYTES_PER_MS: u64 = 100;
 /// The most that a switch may send between two requests; before it is authenticated, much less.
 const MAX_BYTES: usize = 128 << 20;
 const MAX_GREETING_BYTES: usize = 4 << 10;
+/// The frames of one port that may wait for an answer. That is the burst of its meter. Each port has its own
+/// room, so that one guest can't crowd out another.
+const MAX_FRAMES: usize = 4;
 const SILENT: &str = "the switch does not answer";
 
 pub struct Connection {
@@ -32,19 +36,30 @@ struct Reader {
     /// The reply to the latest echo request, until it is sent.
     echo: Vec<u8>,
     has_lost_flow: bool,
+    /// The frames that guests have sent to the leader, by port.
+    frames: BTreeMap<u16, Vec<Vec<u8>>>,
 }
 
 impl Connection {
     /// Returns the datapath id that the switch claims.
     pub async fn greet(stream: Pin<Box<dyn Stream>>) -> Result<(Self, u64)> {
         let (stream, writer) = split(stream);
-        let (buffer, echo) = Default::default();
-        let reader =
-            Reader { stream, buffer, received: 0, limit: MAX_GREETING_BYTES, echo, has_lost_flow: false };
+        let (buffer, echo, frames) = Default::default();
+        let reader = Reader {
+            stream,
+            buffer,
+            received: 0,
+            limit: MAX_GREETING_BYTES,
+            echo,
+            has_lost_flow: false,
+            frames,
+        };
         let mut connection = Self { reader, writer, xid: 0 };
-        let reply = connection.ask([Request::Hello, Request::SetConfig], Request::Features).await?;
+        let reply = connection.ask([Request::Hello], Request::Features).await?;
         let Reply::Features { datapath_id } = reply else { bail!("the switch did not name its bridge") };
         connection.reader.limit = MAX_BYTES;
+        // From here on, the switch sends the frames of guests. They must not count toward the greeting.
+        connection.post(vec![Request::SetConfig]).await?;
         Ok((connection, datapath_id))
     }
 
@@ -98,9 +113,9 @@ impl Connection {
         self.ask([], Request::DiscardBundle).await.map(drop)
     }
 
-    /// Waits until there is something for [`Self::attend`]. Cancel safe.
+    /// Waits until there is something for [`Self::attend`] or [`Self::take_frames`]. Cancel safe.
     pub async fn news(&mut self) -> Result<()> {
-        while self.reader.echo.is_empty() && !self.reader.has_lost_flow {
+        while self.reader.echo.is_empty() && !self.reader.has_lost_flow && self.reader.frames.is_empty() {
             self.reader.next().await?;
         }
         Ok(())
@@ -110,6 +125,11 @@ impl Connection {
     pub async fn attend(&mut self) -> Result<bool> {
         self.post(Vec::new()).await?;
         Ok(take(&mut self.reader.has_lost_flow))
+    }
+
+    /// The frames that guests have sent to the leader, by port. Only bridges with a subnet have any.
+    pub fn take_frames(&mut self) -> BTreeMap<u16, Vec<Vec<u8>>> {
+        take(&mut self.reader.frames)
     }
 
     async fn ask<'a>(
@@ -139,6 +159,15 @@ impl Reader {
         }
     }
 
+    fn keep(&mut self, port: u16, frame: Vec<u8>) {
+        if frame.len() <= MAX_FRAME_BYTES
+            && (self.frames.len() < MAX_PORTS || self.frames.contains_key(&port))
+        {
+            let waiting = self.frames.entry(port).or_default();
+            waiting.extend((waiting.len() < MAX_FRAMES).then_some(frame));
+        }
+    }
+
     /// `None` for a message that the switch has sent by itself. Cancel safe.
     async fn next(&mut self) -> Result<Option<Decoded>> {
         let message = loop {
@@ -149,6 +178,12 @@ impl Reader {
             ensure!(self.stream.read_buf(&mut self.buffer).await? > 0, "the switch closed the connection");
         };
         self.buffer.drain(..message.length);
+        if let Reply::PacketIn { port, frame } = message.reply {
+            // Guests must not end the connection, so their frames do not count.
+            ensure!(self.limit == MAX_BYTES, "the switch sent a frame before it was asked to");
+            self.keep(port, frame);
+            return Ok(None);
+        }
         self.received += message.length;
         ensure!(self.received <= self.limit, "the switch sent more than {} bytes at once", self.limit);
         match &message.reply {
@@ -158,7 +193,7 @@ impl Reader {
                 Request::EchoReply(body).encode(message.xid, &mut self.echo);
             }
             Reply::FlowRemoved { .. } => self.has_lost_flow = true,
-            Reply::Hello | Reply::EchoReply | Reply::Other => {}
+            Reply::Hello | Reply::EchoReply | Reply::PacketIn { .. } | Reply::Other => {}
             Reply::Features { .. }
             | Reply::Flows { .. }
             | Reply::Meters { .. }

@@ -1,4 +1,5 @@
-//! Takes the calls of bridges: those with a firewall (ADR 56), and those for test packets (ADR 59).
+//! Takes the calls of bridges: those with a firewall or a subnet (ADR 56), and those for test packets (ADR
+//! 59).
 
 mod connection;
 mod listener;

@@ -96,7 +96,7 @@ impl<'a> Present<'a> {
         } else if is_note {
             self.notes.insert(id, symptom);
         }
-        if kind == Kind::FirewallOutdated {
+        if matches!(kind, Kind::FirewallOutdated | Kind::NoDhcp) {
             self.unread_flows.extend(symptom.place.network.as_deref());
         }
         for (kind, effect) in &symptom.effects {
@@ -120,8 +120,10 @@ impl<'a> Present<'a> {
         let is_unseen = is_silent(Kind::ControllerDown)
             || check == Check::Pools && (is_silent(Kind::XapiUnreachable) || is_silent(Kind::AccountRefused))
             || is_on_silent_host;
-        let is_from_flows =
-            matches!(kind_of(alarm), Kind::FirewallForged | Kind::FirewallConnections | Kind::FramesLost);
+        let is_from_flows = matches!(
+            kind_of(alarm),
+            Kind::FirewallForged | Kind::FirewallConnections | Kind::FramesLost | Kind::DuplicateAddress
+        );
         self.unknown.contains(&check)
             || is_from_flows && self.unread_flows.contains(alarm.field("network"))
             || self.covered.contains(id)

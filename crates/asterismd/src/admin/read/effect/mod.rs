@@ -7,6 +7,7 @@ mod moves;
 mod offload;
 mod paths;
 mod slowdown;
+mod subnet;
 mod undo;
 
 use std::{
@@ -61,6 +62,7 @@ impl Reader {
                 effect.warnings.extend(further);
             }
         }
+        self.add_subnets(state, next, &mut effect)?;
         self.add_firewalls(state, next, origin, &mut effect).await?;
         Ok(effect)
     }

@@ -25,7 +25,9 @@ use crate::{
     leader::LeadingView,
 };
 
-/// A network whose policy changes.
+const SHORT_PAUSE: &str = "traffic may pause for up to 1 s";
+
+/// A network whose policy changes, or the addresses to which that holds VMs.
 struct Changed<'a> {
     /// `None` for a new network.
     old: Option<&'a PrivateNetwork>,
@@ -46,7 +48,7 @@ impl Reader {
     ) -> Result<(), ApiError> {
         effect.warnings.extend(opened_bridges(state, next));
         let all = next.networks().values().map(|new| (state.networks().get(&new.id), new));
-        let changed = all.filter(|(old, new)| old.and_then(PrivateNetwork::policy) != new.policy());
+        let changed = all.filter(|(old, new)| old.and_then(decisive) != decisive(new));
         let changed = Vec::from_iter(changed.map(|(old, new)| Changed::of(old, new, origin)));
         if changed.is_empty() {
             return Ok(());
@@ -196,15 +198,14 @@ impl<'a> Changed<'a> {
     }
 
     fn pause(&self) -> Option<&'static str> {
-        let [was_on, is_on] = self.modes().map(|mode| mode != FirewallMode::Off);
         let [was_closed, is_closed] =
             self.firewalls().map(|it| it.is_some_and(|it| it.policy().fails_closed()));
-        if was_on != is_on && self.old?.trunk.is_none() {
-            Some("traffic pauses for up to 3 s while the tunnels move to another bridge")
+        if let Some(text) = flows_pause(self.old?, self.new) {
+            Some(text)
         } else if was_closed && !is_closed && self.modes()[1] == FirewallMode::Enforce {
             Some("traffic is not filtered for up to 1 s while the switches change their fail mode")
         } else {
-            (was_on != is_on || was_closed != is_closed).then_some("traffic may pause for up to 1 s")
+            (was_closed != is_closed).then_some(SHORT_PAUSE)
         }
     }
 
@@ -225,6 +226,9 @@ impl<'a> Changed<'a> {
             .extend((!selectors.is_empty()).then(|| format!("no VM of this network matches {selectors}")));
         let earlier = old.filter(|_| !begins).map(|it| &**it.policy());
         warnings.extend(first.or(new).into_iter().flat_map(|it| advice(it, earlier, self.has_outside())));
+        if new.is_some_and(|it| it.policy().assigned_addresses) && self.new.subnet().is_none() {
+            warnings.push("`assigned_addresses` holds no VM while the network has no subnet".into());
+        }
         let has_limits = |it: Option<&Firewall>| it.is_some_and(|it| it.policy().limits.is_some());
         if after != FirewallMode::Off && has_limits(new) && (begins || !has_limits(old)) {
             let is_closed = new.is_some_and(|it| it.policy().fail == FailMode::Closed);
@@ -236,6 +240,17 @@ impl<'a> Changed<'a> {
         }
         warnings
     }
+}
+
+/// The pause of a network whose bridges begin or cease to have flows.
+pub(super) fn flows_pause(old: &PrivateNetwork, new: &PrivateNetwork) -> Option<&'static str> {
+    let moving = "traffic pauses for up to 3 s while the tunnels move to another bridge";
+    (old.has_flows() != new.has_flows()).then_some(if old.trunk.is_none() { moving } else { SHORT_PAUSE })
+}
+
+/// The parts of a firewall that a change can alter.
+fn decisive(network: &PrivateNetwork) -> Option<impl PartialEq> {
+    network.firewall.as_ref().map(|it| (it.policy(), &it.assigned))
 }
 
 /// What enforcement does to ports, whatever the rules say.

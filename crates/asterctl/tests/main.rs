@@ -35,6 +35,7 @@ mod refusals;
 mod removals;
 mod setup;
 mod sharing;
+mod subnets;
 mod undo;
 mod vms;
 mod ways;

@@ -27,7 +27,7 @@ export function nextStep({ pools, hosts, networks }) {
  * @param {{ name: string, mtu: number, gateway?: object, pools: Record<string, { bridge?: string }> }} network
  * @param {Pool[]} pools
  */
-export function attachCard({ name, mtu, gateway, pools: attachments }, pools) {
+export function attachCard({ name, mtu, gateway, subnet, pools: attachments }, pools) {
   const members = pools.filter((it) => Object.hasOwn(attachments, it.name));
   const plain = members.find((it) => !it.xapi);
   const bridge = plain && attachments[plain.name].bridge;
@@ -41,7 +41,9 @@ export function attachCard({ name, mtu, gateway, pools: attachments }, pools) {
     ],
     gateway
       ? h("p", `The VMs need addresses of the gateway's VLAN, by its DHCP server or by hand, and an MTU of ${mtu}.`)
-      : h("p", `DHCP is not built in: give the VMs addresses in one subnet, and an MTU of ${mtu}.`),
+      : subnet
+        ? h("p", `The VMs get an address in ${subnet.prefix} and the MTU ${mtu} by DHCP.`)
+        : h("p", `Give the VMs addresses and an MTU of ${mtu}, or edit the network and add a subnet for DHCP.`),
     h("a", { href: href("trace") }, "Trace two VMs"),
   );
 }

@@ -164,15 +164,16 @@ export function poolTable({ pools, hosts }, query) {
 }
 
 export function vmTable(vms, query) {
+  const addresses = (vm) => [...new Set([vm.assigned_address ?? [], vm.addresses].flat())];
   const found = vms.filter((it) =>
-    matches(query, [it.name, it.vm, it.mac, it.addresses, it.network, it.host, it.port]),
+    matches(query, [it.name, it.vm, it.mac, addresses(it), it.network, it.host, it.port]),
   );
   const columns = {
     VM: vmLink,
     Network: (it) => networkLink(it.network),
     Host: (it) => [hostLink(it.host), it.last_seen && [" ", badge(["warning", ["last seen ", time(it.last_seen)]])]],
     MAC: (it) => it.mac,
-    Addresses: (it) => listed(it.addresses, String, 3),
+    Addresses: (it) => listed(addresses(it), String, 3),
     Port: (it) => (it.is_waiting ? `${it.port} (waiting)` : it.port),
   };
   return table("VMs", found.sort(compareVms), columns, (it) => `${it.host} ${it.port}`);

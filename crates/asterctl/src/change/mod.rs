@@ -41,8 +41,9 @@ impl Context {
         mut done: String,
     ) -> Result<()> {
         // Replicas that can preview may still drop these fields, so a successful preview proves nothing.
-        let has_new_setting = matches!(&operation, v1::write_request::Operation::ChangeSettings(it) if it.measure_paths.or(it.set_max_revalidator).is_some());
+        let has_new_setting = matches!(&operation, v1::write_request::Operation::ChangeSettings(it) if it.measure_paths.is_some());
         if has_new_setting
+            || newest_feature(operation.clone()).is_some_and(|it| it.level >= FeatureLevel::SUBNETS)
             || operation.tunnels_mut().is_some_and(|mode| *mode == i32::from(v1::TunnelMode::Shared))
         {
             self.require_features(operation.clone()).await?;

@@ -37,6 +37,7 @@ Examples:
   asterctl firewall set blue --mode audit
   asterctl firewall set blue --mode enforce --dry-run
   asterctl firewall set blue --router vm:gw1 --router vm:gw2
+  asterctl firewall set blue --assigned-addresses on
   asterctl firewall set blue --limits on --exempt vm:video")]
     Set(Change<Settings>),
     /// Add or replace a rule that allows connections.
@@ -122,6 +123,10 @@ pub struct Settings {
     /// Remove all routers
     #[arg(long)]
     no_routers: bool,
+
+    /// Hold each VM to its address in the network's subnet, as if that were listed in its `addresses`
+    #[arg(long, value_enum)]
+    assigned_addresses: Option<Switch>,
 
     /// Stop loops and floods at each VM's port
     #[arg(long, value_enum)]
@@ -313,10 +318,18 @@ impl Settings {
             Switch::On => Edit::SetLimits(self.limits_change()),
             Switch::Off => Edit::RemoveLimits,
         });
+        let assigned = self.assigned_addresses.map(|it| Edit::AssignedAddresses(matches!(it, Switch::On)));
         let Self { mode, default, fail, routers, no_routers, .. } = self;
         let routers =
             (no_routers || !routers.is_empty()).then(|| Edit::Routers(routers.into_iter().collect()));
-        let edits = [mode.map(Edit::Mode), default.map(Edit::Default), fail.map(Edit::Fail), routers, limits];
+        let edits = [
+            mode.map(Edit::Mode),
+            default.map(Edit::Default),
+            fail.map(Edit::Fail),
+            routers,
+            limits,
+            assigned,
+        ];
         (edits.into_iter().flatten().collect(), "firewall updated".into())
     }
 }

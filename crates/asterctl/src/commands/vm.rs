@@ -10,7 +10,7 @@ use clap::{Args, Subcommand};
 use crate::{
     commands::events::render,
     context::Context,
-    output::{self, OutputArgs},
+    output::{self, Format, OutputArgs, VmFormat, hosts_file},
     view::{index_of, vm::VmView},
 };
 
@@ -42,6 +42,7 @@ impl Verb {
 Examples:
   asterctl vm list
   asterctl vm list --network blue
+  asterctl vm list --network blue -o hosts
   asterctl vm list --host p1/a -o json | jq -r '.items[].mac'")]
 pub struct List {
     /// Show only VMs on this network
@@ -52,8 +53,9 @@ pub struct List {
     #[arg(long, value_name = "POOL/HOST")]
     host: Option<HostRef>,
 
-    #[command(flatten)]
-    output: OutputArgs,
+    /// Output format
+    #[arg(short, long, value_name = "FORMAT", value_enum, default_value_t = VmFormat::Table)]
+    output: VmFormat,
 }
 
 impl List {
@@ -63,13 +65,19 @@ impl List {
             host: self.host.as_ref().map(HostRef::to_string),
             find: None,
         };
-        show(context, &self.output, request).await.map(drop)
+        let (index, vms) = fetch(context, request).await?;
+        output::data(&match self.output {
+            VmFormat::Table => output::list(Format::Table, index, &vms)?,
+            VmFormat::Json => output::list(Format::Json, index, &vms)?,
+            VmFormat::Yaml => output::list(Format::Yaml, index, &vms)?,
+            VmFormat::Hosts => hosts_file::lines(&vms),
+        })
     }
 }
 
 /// Find the network and the host of a VM.
 ///
-/// Names and IP addresses are known in XCP-ng pools; addresses need the guest tools.
+/// Names are known in XCP-ng pools. IP addresses are known from a subnet, or from guest tools in such pools.
 ///
 /// A VM on a silent host is marked `last seen`, and the port of a crashed one `no device`.
 ///
@@ -93,7 +101,9 @@ pub struct Find {
 impl Find {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         let request = v1::ListVmsRequest { find: Some(self.vm.clone()), ..Default::default() };
-        if show(context, &self.output, request).await? {
+        let (index, vms) = fetch(context, request).await?;
+        output::data(&output::list(self.output.output, index, &vms)?)?;
+        if !vms.is_empty() {
             return Ok(());
         }
         let what = format!("no running VM `{}` is on a private network", self.vm);
@@ -147,8 +157,8 @@ impl Events {
     }
 }
 
-/// Prints the interfaces, and names the hosts whose VMs are missing. Returns whether there were any.
-async fn show(context: &mut Context, output: &OutputArgs, request: v1::ListVmsRequest) -> Result<bool> {
+/// Returns the log index and the interfaces, and warns of the hosts whose VMs are missing.
+async fn fetch(context: &mut Context, request: v1::ListVmsRequest) -> Result<(u64, Vec<VmView>)> {
     let answer = context.client.call(request).await?;
     if !answer.silent_hosts.is_empty() {
         let hosts = answer.silent_hosts.join(", ");
@@ -157,7 +167,5 @@ async fn show(context: &mut Context, output: &OutputArgs, request: v1::ListVmsRe
         ));
     }
     output::warnings(&answer.stranded);
-    let vms: Vec<VmView> = answer.interfaces.into_iter().map(VmView::from).collect();
-    output::data(&output::list(output.output, index_of(answer.mark), &vms)?)?;
-    Ok(!vms.is_empty())
+    Ok((index_of(answer.mark), answer.interfaces.into_iter().map(VmView::from).collect()))
 }

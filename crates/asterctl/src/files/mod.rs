@@ -123,6 +123,11 @@ impl Files {
                 ["hosts", _, key @ "datapath"] => (key, "`system` or `netdev`"),
                 ["hosts", _, "transports", _, key @ "outside"] => (key, "an IP address"),
                 ["networks", _, key @ "gateway"] => (key, "`pool` and `bridge`"),
+                ["networks", _, key @ "subnet"] => (key, "`prefix`"),
+                ["networks", _, "subnet", key @ "range"] => (key, "FIRST-LAST"),
+                ["networks", _, "subnet", key @ "router"] => (key, "an IP address"),
+                ["networks", _, "subnet", key @ "dns"] => (key, "a list"),
+                ["networks", _, "subnet", key @ "pins"] => (key, "keys with values"),
                 ["networks", _, key @ "firewall"] => (key, "`mode` and `default`, or `none`"),
                 ["networks", _, "firewall", key @ ("groups" | "addresses")] => (key, "keys with values"),
                 ["networks", _, "firewall", key @ ("rules" | "routers")]

@@ -1,6 +1,7 @@
 //! The output options, and the two functions that print.
 
 pub mod attach;
+pub mod hosts_file;
 
 use std::{
     io::{self, Write},
@@ -40,6 +41,19 @@ pub enum NetworkFormat {
     Proxmox,
     /// The commands that attach any device
     OvsVsctl,
+}
+
+/// The output formats of `vm list`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum VmFormat {
+    /// Human-readable text
+    Table,
+    /// Stable format for programs, versioned by `api`
+    Json,
+    /// The JSON document as YAML
+    Yaml,
+    /// Lines for /etc/hosts: each assigned address, with the VM's name
+    Hosts,
 }
 
 /// The output formats of `check`.

@@ -23,6 +23,7 @@ const FILES: &[(&str, &str)] = embed![
     "/changes/pickers.js",
     "/changes/preview.js",
     "/changes/selectors.js",
+    "/changes/subnet.js",
     "/changes/sharing.js",
     "/dom.js",
     "/guide.js",

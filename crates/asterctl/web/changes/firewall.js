@@ -11,7 +11,8 @@ import { selectorOffers } from "./selectors.js";
 /**
  * @typedef {{ name: string, action: string, from: string, to: string, ports: string[] }} Rule
  * @typedef {Record<"groups" | "addresses", Record<string, string[]>>} Lists
- * @typedef {Lists & { mode: string, default: string, fail: string, routers: string[], rules: Rule[] }} Policy
+ * @typedef {{ mode: string, default: string, fail: string, assigned_addresses?: boolean }} Settings
+ * @typedef {Lists & Settings & { routers: string[], rules: Rule[] }} Policy
  * @typedef {{ title: string, verb?: string, form?: () => unknown, isFilledIn?: boolean }} Dialog
  * @typedef {Dialog & { patch: () => unknown, words: () => string[] }} Edit
  * @typedef {(policy: Policy, params: Record<string, string>) => Edit} Editor
@@ -74,7 +75,8 @@ const options = (...values) => values.map((value) => [value, value]);
 
 /** @type {Editor} */
 function settings(policy, { network }) {
-  const form = { ...policy, text: policy.routers.join("\n") };
+  const assigned = policy.assigned_addresses ? "on" : "off";
+  const form = { ...policy, assigned, text: policy.routers.join("\n") };
   const routers = () => (form.text.trim() ? lines(form.text).flatMap((it) => ["--router", it]) : ["--no-routers"]);
   return {
     title: "Firewall settings",
@@ -84,6 +86,7 @@ function settings(policy, { network }) {
         field("Mode", choice(form, "mode", options("off", "audit", "enforce"), {})),
         field("Default", choice(form, "default", options("deny", "allow"), {})),
         field("Fail", choice(form, "fail", options("open", "closed"), {})),
+        field("Hold VMs to their addresses in the subnet", choice(form, "assigned", options("off", "on"), {})),
       ),
       note("Until a restarted switch has its rules, “open” lets traffic pass, and “closed” cuts its VMs off."),
       h(
@@ -97,8 +100,17 @@ function settings(policy, { network }) {
         ),
       ),
     ],
-    patch: () => ({ mode: form.mode, default: form.default, fail: form.fail, routers: lines(form.text) }),
-    words: () => ["set", "--mode", form.mode, "--default", form.default, "--fail", form.fail, ...routers()],
+    patch: () => ({
+      mode: form.mode,
+      default: form.default,
+      fail: form.fail,
+      routers: lines(form.text),
+      ...(form.assigned !== assigned && { assigned_addresses: form.assigned === "on" }),
+    }),
+    words: () => [
+      ...["set", "--mode", form.mode, "--default", form.default, "--fail", form.fail, ...routers()],
+      ...(form.assigned === assigned ? [] : ["--assigned-addresses", form.assigned]),
+    ],
   };
 }
 

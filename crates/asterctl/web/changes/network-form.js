@@ -4,6 +4,7 @@ import { h } from "../dom.js";
 import { poolOf } from "../text.js";
 import { facts, note, select } from "../widgets.js";
 import { choice, editing, field, input } from "./form.js";
+import { subnetFields } from "./subnet.js";
 
 export const NAME = {
   required: true,
@@ -63,6 +64,7 @@ export function networkForm(config, status, isNew, obstacle) {
       status.pools.length === 0 && note("Add a pool first, on the page Pools."),
       status.pools.map(({ name }) => poolRow(config, name, hostsOf(status, name))),
     ),
+    subnetFields(config),
     gatewayFields(config),
     config.gateway && note("The network joins this VLAN, and is then no longer isolated."),
     obstacle && h("p.banner.note", `This network gets its own tunnels, since ${obstacle}.`),

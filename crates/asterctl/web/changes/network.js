@@ -7,6 +7,7 @@ import { counted, poolOf } from "../text.js";
 import { facts } from "../widgets.js";
 import { field, input } from "./form.js";
 import { NAME, networkForm } from "./network-form.js";
+import { subnetFlags } from "./subnet.js";
 import { loadFeatureLevel, obstacleToSharing, withPossibleTunnels } from "./sharing.js";
 
 const DEFAULTS = {
@@ -134,6 +135,7 @@ function flags(before, after, encrypted) {
     before.description && !after.description ? ["--description", ""] : [],
     before.preferred_pool && !after.preferred_pool ? "--no-prefer-pool" : [],
     gateway(after) === gateway(before) ? [] : after.gateway ? ["--gateway", gateway(after)] : "--no-gateway",
+    subnetFlags(before.subnet, after.subnet),
     ["--wait", "verified"],
   ].flat(2);
 }

@@ -17,6 +17,7 @@ import { badge, card, facts, heading, hostLink, listed, loaded, networkLink, not
  * @property {string} default
  * @property {string} fail
  * @property {string[]} routers
+ * @property {boolean} assigned_addresses
  * @property {{ name: string, selectors: string[] }[]} groups
  * @property {{ selector: string, addresses: string[] }[]} addresses
  * @property {Rule[]} rules
@@ -184,13 +185,14 @@ function membersCard({ members }) {
 }
 
 /** @param {Firewall} firewall */
-function stateCard({ fail, routers, hosts, forged_frames }) {
+function stateCard({ fail, routers, assigned_addresses, hosts, forged_frames }) {
   return card(
     "State",
     facts({
       "Hosts current": hosts.length > 0 && `${hosts.filter((it) => it.is_current).length} of ${hosts.length}`,
       Fail: fail,
       Routers: routers.length > 0 ? words(routers) : "none",
+      "Assigned addresses": assigned_addresses && "VMs are held to them",
       "Forged frames": forged_frames,
     }),
   );

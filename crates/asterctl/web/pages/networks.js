@@ -98,6 +98,21 @@ function sharingText({ shared_with }) {
   return ["shared with ", others];
 }
 
+/**
+ * @param {{ prefix: string, range?: string, router?: string, dns: string[], pins: object, size: number, used: number }}
+ *   subnet
+ */
+function subnetFacts({ prefix, range, router, dns, pins, size, used }) {
+  const pinned = Object.entries(pins).map(([vm, address]) => `${vm}=${address}`);
+  return {
+    Subnet: `${prefix}, ${used} of ${size} addresses taken`,
+    Range: range,
+    Router: router,
+    "DNS servers": dns.length > 0 && dns.join(", "),
+    Pins: pinned.length > 0 && listed(pinned, String, 10),
+  };
+}
+
 /** Only the topology names all networks that share the tunnels. */
 function settingsCard(network, { sharing }) {
   const forStars = (value) => value && [value, isMesh(network) && " (not used in a mesh)"];
@@ -122,6 +137,7 @@ function settingsCard(network, { sharing }) {
       Encryption: network.is_encrypted ? `IPsec with ${network.authentication}` : "none",
       Firewall: network.firewall?.text,
       Gateway: network.gateway?.text,
+      ...(network.subnet && subnetFacts(network.subnet)),
       Pools: Object.entries(network.pools).map(attachment),
       "Preferred pool": forStars(poolLink(network.preferred_pool)),
       "Left out": network.left_out?.map(({ host, why }) => h("p", hostLink(host), ": ", prose(why))),

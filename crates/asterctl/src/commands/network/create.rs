@@ -13,7 +13,7 @@ use asterism_model::{
 };
 use clap::Args;
 
-use super::parse_vni;
+use super::{parse_vni, subnet::SubnetArgs};
 use crate::{
     args::{AttachmentArg, GATEWAY, WriteArgs, attachments, complete_transports, gateway},
     context::Context,
@@ -24,7 +24,7 @@ use crate::{
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
-  asterctl network create blue --pool p1 --pool p2 --tunnels shared  # recommended
+  asterctl network create blue --pool p1 --pool p2 --tunnels shared --subnet 192.168.7.0/24  # recommended
   asterctl network create office --pool p1 --tunnels shared --gateway p1:br1,vlan=120
   asterctl network create green --pool p1:vm --encapsulation gre --wait verified
   asterctl network create red --pool p1:storage,prefer=a --pool p2:storage --prefer-pool p1 --mtu 1400 --vni 100
@@ -97,6 +97,9 @@ pub struct Create {
     gateway: Option<Gateway>,
 
     #[command(flatten)]
+    subnet: SubnetArgs,
+
+    #[command(flatten)]
     write: WriteArgs,
 }
 
@@ -126,6 +129,7 @@ impl Create {
             authentication: self.authentication,
             tunnels: self.tunnels,
             gateway: self.gateway.clone(),
+            subnet: self.subnet.subnet()?,
         };
         Ok(v1::CreateNetwork {
             pools: attached.pools,

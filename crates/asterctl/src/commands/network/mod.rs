@@ -1,6 +1,7 @@
 //! `asterctl network`
 
 mod create;
+mod subnet;
 mod update;
 
 use anyhow::Result;

@@ -13,6 +13,7 @@ use asterism_model::{
 };
 use clap::{Args, ValueEnum};
 
+use super::subnet::{SubnetArgs, SubnetRemovals};
 use crate::{
     args::{AttachmentArg, GATEWAY, WriteArgs, attachments, complete_transports, gateway},
     context::Context,
@@ -38,6 +39,7 @@ Examples:
   asterctl network update blue --encrypted on --mtu 1413     # IPsec takes 37 bytes of each packet
   asterctl network update blue --tunnels shared --mtu 1446   # the VLAN tag takes 4 bytes
   asterctl network update blue --gateway p1:br1,vlan=120
+  asterctl network update blue --subnet 192.168.7.0/24 --router 192.168.7.1 --pin vm:gw=192.168.7.1
   asterctl network update blue --no-prefer-pool --no-prefer-host p1")]
 pub struct Update {
     /// Network to change
@@ -114,6 +116,12 @@ pub struct Update {
     no_gateway: bool,
 
     #[command(flatten)]
+    subnet: SubnetArgs,
+
+    #[command(flatten)]
+    subnet_removals: SubnetRemovals,
+
+    #[command(flatten)]
     write: WriteArgs,
 }
 
@@ -137,6 +145,7 @@ impl Update {
             authentication: self.authentication,
             tunnels: self.tunnels,
             gateway: self.gateway.clone().map(Some).or(self.no_gateway.then_some(None)),
+            subnet: self.subnet.with(&self.subnet_removals)?,
             shape: self.shape.map(Into::into),
             set_pools: BTreeMap::new(),
             remove_pools: self.remove_pools.clone(),

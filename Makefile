@@ -16,7 +16,9 @@ VM_TOOLS := libvirt-daemon libvirt-daemon-driver-qemu optional:libvirt-daemon-dr
 
 # For the tests of `asterctl web`, the HTTP API, the packages, and of certificates after years.
 CLIENTS := chromium chromium-driver python3-venv dpkg-dev rpm libfaketime
-EXTERNAL := $(EMULATION) $(VM_TOOLS) $(CLIENTS) etcd-server etcd-client
+# For the test of subnets. None of them starts a service by itself.
+DHCP_CLIENTS := isc-dhcp-client udhcpc dhcpcd-base systemd
+EXTERNAL := $(EMULATION) $(VM_TOOLS) $(CLIENTS) $(DHCP_CLIENTS) etcd-server etcd-client
 # For .ci/lint-scripts.sh.
 LINTERS := shellcheck python3-venv
 
@@ -94,7 +96,7 @@ install-test: deb ## as root: install, upgrade and purge the packages on new Deb
 	chaos-tests/releases/install-test.sh $(if $(BUILD),--build) $(if $(README),--readme) $(or $(FROM),bd983e3) $(or $(RELEASES),bookworm trixie)
 
 first-ping-test: deb ## as root: follow README on new Debian systems, from the packages to a network with a gateway and a firewall
-	@.ci/setup.sh mmdebstrap systemd-container
+	@.ci/setup.sh mmdebstrap systemd-container udhcpc
 	chaos-tests/releases/first-ping.sh $(RELEASE)
 
 host-test: setup ## as root: run `host prepare --encryption` on new Debian 12 and 13 systems
@@ -112,18 +114,19 @@ lint: ## check formatting, clippy, documentation, scripts, licences and the last
 fmt: ## format all code
 	cargo fmt --all
 
-e2e-kernel: build ## test plain and encrypted networks, gateways and firewalls on the kernel datapath, in an emulated machine: make e2e-kernel IKE=libreswan TIMES=10
+e2e-kernel: build ## test plain and encrypted networks, gateways, firewalls and subnets on the kernel datapath, in an emulated machine: make e2e-kernel IKE=libreswan TIMES=10
 	@.ci/setup.sh $(EMULATION)
 	chaos-tests/kernel/run.sh plain
 	chaos-tests/kernel/run.sh failover strongswan $(or $(TIMES),4)
 	chaos-tests/kernel/run.sh gateway
 	chaos-tests/kernel/run.sh firewall
+	chaos-tests/kernel/run.sh addresses
 	chaos-tests/kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
 	chaos-tests/kernel/run.sh mesh $(or $(IKE),strongswan)
 	chaos-tests/kernel/run.sh shared $(or $(IKE),strongswan)
 	chaos-tests/kernel/run.sh options $(or $(IKE),strongswan)
 
-bench: setup ## measure, and write docs/reference/BENCHMARKS.md (hours); ONLY="planner vms cost waits failures moves xcp-ng migrations kernel-failover scale networks kernel pools mesh gateway web firewall paths fleet sites shared" selects
+bench: setup ## measure, and write docs/reference/BENCHMARKS.md (hours); ONLY="planner vms cost waits failures moves xcp-ng migrations kernel-failover scale networks kernel pools mesh gateway web firewall dhcp paths fleet sites shared" selects
 	.ci/bench.sh $(ONLY)
 
 cost: setup ## compare three asterismd with three etcd: writes, reads, failover, memory (two minutes)

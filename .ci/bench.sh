@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 sections=(planner vms cost waits failures moves xcp-ng migrations kernel-failover scale networks kernel pools mesh gateway
-    web firewall paths fleet sites-controllers sites-pools shared-{100,250,sets,traffic,addresses,storms,conversions,kernel})
+    web firewall dhcp paths fleet sites-controllers sites-pools shared-{100,250,sets,traffic,addresses,storms,conversions,kernel})
 out=target/bench
 
 main() {
@@ -46,12 +46,13 @@ measure() {
         kernel) .ci/setup.sh mmdebstrap genext2fs >&2 && print_rows on_kernel {1,20,100}:{ovn,stars,mesh} ;;
         shared-100) .ci/setup.sh ovn-central ovn-host >&2 && print_rows in_laboratory 100:{ovn,stars,shared} ;;
         shared-250) .ci/setup.sh ovn-central ovn-host >&2 && print_rows in_laboratory 250:{ovn,shared} ;;
-        shared-sets) .ci/setup.sh ovn-central ovn-host >&2 && measure_sets ;;
+        shared-sets) .ci/setup.sh ovn-central ovn-host >&2 && compare_with ovn tunnel-sets.sh ;;
         shared-kernel) .ci/setup.sh mmdebstrap genext2fs >&2 && print_rows on_kernel {1,100}:{ovn,shared} ;;
         shared-traffic) measure_sharing traffic 60 ;;
         shared-conversions) measure_sharing conversions 3 ;;
         shared-addresses | shared-storms) measure_sharing "${1#shared-}" 1 ;;
-        firewall) .ci/setup.sh ovn-central ovn-host iperf3 >&2 && measure_firewalls ;;
+        firewall) .ci/setup.sh ovn-central ovn-host iperf3 >&2 && compare_with ovn firewall.sh "${ROUNDS:-5}" ;;
+        dhcp) .ci/setup.sh dnsmasq-base >&2 && compare_with dnsmasq dhcp.sh "${ROUNDS:-5}" ;;
         paths) .ci/setup.sh mmdebstrap genext2fs iperf3 >&2 && measure_paths ;;
         fleet) measure_fleet ;;
         pools) measure_pools ;;
@@ -128,19 +129,12 @@ print_rows() {
     return $status
 }
 
-measure_firewalls() {
-    find_programs && chaos-tests/lab/firewall.sh || return
+# compare_with PEER SCRIPT [ARGUMENT...]: a script of the laboratory prints a header, and a row for each system.
+compare_with() {
+    find_programs && "chaos-tests/lab/$2" || return
     local system
-    for system in ovn asterism; do
-        PATH=$ASTERISM_BIN_DIR:$PATH chaos-tests/lab/firewall.sh $system "${ROUNDS:-5}" || return
-    done
-}
-
-measure_sets() {
-    find_programs && chaos-tests/lab/tunnel-sets.sh || return
-    local system
-    for system in ovn asterism; do
-        PATH=$ASTERISM_BIN_DIR:$PATH chaos-tests/lab/tunnel-sets.sh $system || return
+    for system in "$1" asterism; do
+        PATH=$ASTERISM_BIN_DIR:$PATH "chaos-tests/lab/$2" "$system" "${@:3}" || return
     done
 }
 

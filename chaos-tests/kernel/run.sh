@@ -6,6 +6,7 @@
 #   run.sh plain                                        plain networks: failures, planned moves and IPv6
 #   run.sh gateway                                      a gateway to a VLAN: its failures, with and without a controller
 #   run.sh firewall                                     rules between VMs: changes, migrations, restarts, with and without a controller
+#   run.sh addresses                                    udhcpc in a subnet: a migration, a flood, a restart of the switch, no controller
 #   run.sh encrypted [strongswan|libreswan] [TIMES]     encrypted ones, on hosts with this IPsec daemon; gaps are measured so many times
 #   run.sh mesh [strongswan|libreswan]                  an encrypted mesh and a plain one, and their conversions
 #   run.sh shared [strongswan|libreswan]                encrypted networks in shared tunnels: tags of guests, a lost root, conversions
@@ -20,8 +21,8 @@ limit_s=$((1800 + times * 300))
 case $test in
     # CI runs them in the time that other work leaves. That must not change their own times, and can take an hour.
     features | failover) export ASTERISM_MACHINE_CLOCK=instructions; limit_s=$((limit_s + 3600)) ;;
-    plain | gateway | firewall | encrypted | mesh | shared | options | shapes | sick | many) ;;
-    *) echo "run.sh: \`$test\` is not a test; expected features, failover, plain, gateway, firewall, encrypted, mesh, shared, options, shapes, sick or many" >&2; exit 2 ;;
+    plain | gateway | firewall | addresses | encrypted | mesh | shared | options | shapes | sick | many) ;;
+    *) echo "run.sh: \`$test\` is not a test; expected features, failover, plain, gateway, firewall, addresses, encrypted, mesh, shared, options, shapes, sick or many" >&2; exit 2 ;;
 esac
 case $ike in
     strongswan) suite=bookworm packages=(strongswan strongswan-swanctl libcharon-extra-plugins libstrongswan-standard-plugins) ;;
@@ -30,6 +31,7 @@ case $ike in
     *) echo "run.sh: \`$ike\` is not a supported IPsec daemon; expected strongswan or libreswan" >&2; exit 2 ;;
 esac
 [ "$test" != many ] || packages+=(ovn-central ovn-host)
+[ "$test" != addresses ] || packages+=(udhcpc)
 
 binaries=${ASTERISM_BIN_DIR:-${CARGO_TARGET_DIR:-target}/release}
 work=$(mktemp -d)

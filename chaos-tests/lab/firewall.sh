@@ -142,9 +142,4 @@ transfer() {
         awk '/receiver/ { print $7 }'
 }
 
-# The median and the range.
-summary() {
-    sort -n "$work/$1" | awk '{ all[NR] = $1 } END { print all[int((NR + 1) / 2)] " (" all[1] "-" all[NR] ")" }'
-}
-
 main "$@"

@@ -29,19 +29,29 @@ vsctl() {
     lab exec "$(host_name "$1")" -- ovs-vsctl "${@:2}"
 }
 
-# The switches and OVN's agents among the descendants of a process.
-switches() {
+# descendants PATTERN PID: prints the directories in /proc of those whose name matches.
+descendants() {
     local child
-    for child in $(pgrep --parent "$1"); do
-        grep -qxE 'ovs-vswitchd|ovn-controller' "/proc/$child/comm" 2>/dev/null && echo "/proc/$child"
-        switches "$child"
+    for child in $(pgrep --parent "$2"); do
+        grep -qxE "$1" "/proc/$child/comm" 2>/dev/null && echo "/proc/$child"
+        descendants "$1" "$child"
     done
+}
+
+# summary NAME: the median and the range of the numbers in that file of `work`.
+summary() {
+    sort -n "$work/$1" | awk '{ all[NR] = $1 } END { print all[int((NR + 1) / 2)] " (" all[1] "-" all[NR] ")" }'
+}
+
+# The switches and OVN's agents.
+switches() {
+    descendants 'ovs-vswitchd|ovn-controller' $$
 }
 
 # Prints the share of one core that they use in ten seconds, in percent.
 idle_percent() {
     local processes before
-    mapfile -t processes < <(switches $$)
+    mapfile -t processes < <(switches)
     ticks() { awk '{ sum += $14 + $15 } END { print sum }' "${processes[@]/%//stat}"; }
     before=$(ticks)
     sleep 10

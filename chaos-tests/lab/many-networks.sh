@@ -91,7 +91,7 @@ probe() {
 
 measure() {
     local processes idle memory rest adding death node
-    mapfile -t processes < <(switches $$)
+    mapfile -t processes < <(switches)
     idle=$(idle_percent)
     memory=$(awk '/^VmRSS/ { sum += $2 } END { print int(sum / 1024) }' "${processes[@]/%//status}")
     rest=$(probe 3)

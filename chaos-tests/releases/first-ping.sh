@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs README's commands on new Debian systems with the packages in target/deb, up to a network over two pools with a
-# gateway and a firewall. Then a host boots with an empty OVSDB.
+# subnet, and then a gateway and a firewall. Then a host boots with an empty OVSDB.
 #
 #   chaos-tests/releases/first-ping.sh [RELEASE]
 #
@@ -66,8 +66,8 @@ create_machine() {
     if [[ $1 = [ab] ]]; then
         ip netns add "$net-vm-$1"
         ip -n "$net-$1" link add vm0 up mtu 1446 type veth \
-            peer eth0 address "52:54:00:00:00:0${address[$1]##*.}" mtu 1446 netns "$net-vm-$1"
-        ip -n "$net-vm-$1" -batch - <<<"link set eth0 up"$'\n'"address add 192.168.7.${address[$1]##*.}/24 dev eth0"
+            peer eth0 address "52:54:00:00:00:0${address[$1]##*.}" netns "$net-vm-$1"
+        ip -n "$net-vm-$1" link set eth0 up
         # The userspace datapath does not complete checksums.
         ip netns exec "$net-vm-$1" ethtool --offload eth0 tx off >/dev/null
     fi
@@ -92,13 +92,15 @@ plug_vlan() {
 }
 
 follow_readme() {
-    local prompt command count=0
+    local prompt command count=0 dhcp="udhcpc --foreground --quit --now --retries 10 --interface eth0"
     while read -r prompt command; do
         echo "$prompt $command"
         case $command in
             # `asterismd init` has printed these commands, in the same order.
             *:...) command=$(grep ' join ' "$scratch/output" | sed -n "${count}p" | grep -F "${command%...}") ;;
             "asterctl host add "*) command+=" --datapath netdev" ;;
+            # The guests boot.
+            "ping "*) on web "$dhcp" && on db "$dhcp" ;;
             # Without a terminal, nobody can confirm.
             *" --gateway "* | *" --mode enforce "*) command+=" --yes" ;;
         esac
@@ -114,7 +116,7 @@ check_traffic() {
     ! answers site 192.168.7.2/5432 || fail "the VLAN passes the firewall"
     answers web 192.168.7.2/5432 || fail "the rule does not let web reach db"
     ! answers web 192.168.7.2/22 || fail "web reaches another port of db"
-    ! answers db 192.168.7.1/5432 || fail "db reaches web"
+    ! answers db "$(on web 'ip -4 -brief address show eth0' | grep -o '192[^/]*')/5432" || fail "db reaches web"
     echo "== the gateway works, and the firewall passes only what its rules allow"
 }
 

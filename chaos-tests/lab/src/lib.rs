@@ -19,6 +19,7 @@ mod control;
 mod controller;
 mod cpu_quota;
 mod daemon;
+pub mod dhcp;
 mod error;
 mod fabric;
 pub mod files;

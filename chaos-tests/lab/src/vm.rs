@@ -16,6 +16,7 @@ use std::{
 
 use crate::{
     address::{HostName, vm_mac},
+    dhcp::Lease,
     error::{LabError, Result},
     host::{BridgeRef, Host},
     netns::Netns,
@@ -168,6 +169,14 @@ impl Vm {
 
     pub(crate) fn nic(&self) -> &Arc<Nic> {
         &self.nic
+    }
+
+    /// Replaces the guest's address and MTU.
+    pub(crate) fn use_lease(&mut self, Lease { cidr, mtu }: Lease) -> Result<()> {
+        (self.spec.cidr, self.spec.mtu) = (cidr, mtu);
+        let lines =
+            format!("addr flush dev eth0\naddr add {cidr} broadcast + dev eth0\nlink set eth0 mtu {mtu}\n");
+        self.netns.ip("setting the address", lines)
     }
 
     /// Records the VM's new host.

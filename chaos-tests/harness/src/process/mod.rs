@@ -7,6 +7,7 @@
 //! Runs inside the laboratory's sandbox. The scheduler, the operators, the replica watchers, the prober and
 //! the broadcasters each have a thread.
 
+mod addresses;
 mod breakage;
 mod client_pool;
 pub mod disk;
@@ -83,6 +84,7 @@ fn execute(
     plan: Option<Vec<Planned>>,
     print: &mut dyn FnMut(&str),
 ) -> Result<RunReport> {
+    let leases = addresses::leases(&world.lab, options)?;
     let monitors = Monitors::start(world)?;
     let able = able(world, options, print);
     let plan = plan.unwrap_or_else(|| plan::plan(options, &able));
@@ -108,6 +110,7 @@ fn execute(
         Some(_) => Vec::new(),
         None => rest::reach(world, &monitors.probe, &monitors.broadcasters)?,
     };
+    record.judge("addresses", addresses::judge(&world.lab, &leases));
     let ended_ms = record.now_ms();
     traffic.end();
     let evidence = oracle::Evidence {

@@ -12,8 +12,8 @@ use asterism_lab::{BridgeRef, Cidr, HostName, Lab, LabError, Result, SITE_BRIDGE
 use asterism_model::HostId;
 
 use super::{
-    Options, client_pool::ClientPool, disk::Disk, firewall, nemesis, record::Record, traffic::Site,
-    world::World,
+    Options, addresses, client_pool::ClientPool, disk::Disk, firewall, nemesis, record::Record,
+    traffic::Site, world::World,
 };
 use crate::sim::Rng;
 
@@ -71,6 +71,7 @@ pub(super) fn build(options: &Options) -> Result<World> {
     if let Some(pool) = nemesis::gateway_pool(options) {
         add_gateways(&mut lab, pool, is_main_shared(options))?;
     }
+    addresses::prepare(&lab, options)?;
     add_vms(&mut lab)?;
     lab.silence_half_of_the_vms()?;
     firewall::prepare(&mut lab, options)?;

@@ -121,12 +121,12 @@ pub(crate) enum VmCommand {
         #[arg(long)]
         network: String,
         /// Attach to this manually created bridge instead of the network's bridge
-        #[arg(long)]
+        #[arg(long, requires = "address")]
         bridge: Option<String>,
-        /// Address with prefix length
+        /// Address with prefix length [default: address and MTU by DHCP, from the network's subnet]
         #[arg(long)]
-        address: String,
-        #[arg(long, default_value_t = asterism_lab::MTU_DEFAULT)]
+        address: Option<String>,
+        #[arg(long, default_value_t = asterism_lab::MTU_DEFAULT, requires = "address")]
         mtu: u16,
     },
     /// Move a VM to another host in any pool

@@ -10,7 +10,9 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail};
-use asterism_lab::{BridgeRef, Controller, Daemons, HostName, Lab, LabError, VmSpec, probe::ProbePlan, wait};
+use asterism_lab::{
+    BridgeRef, Controller, Daemons, HostName, Lab, LabError, VmSpec, dhcp::Lease, probe::ProbePlan, wait,
+};
 use nix::sys::socket::{getsockopt, sockopt::PeerCredentials};
 
 use super::{
@@ -72,7 +74,7 @@ impl Server {
 
     fn act(&self, action: Action) -> Result<String> {
         Ok(match action {
-            Action::Vm(VmCommand::Add { name, host, network, bridge, address, mtu }) => {
+            Action::Vm(VmCommand::Add { name, host, network, bridge, address: Some(address), mtu }) => {
                 let mut lab = self.lab();
                 let bridge = match bridge {
                     Some(bridge) => BridgeRef::Named(bridge),
@@ -82,6 +84,12 @@ impl Server {
                 let (host, cidr) = (host.parse()?, address.parse()?);
                 lab.add_vm(VmSpec { name, host, network, bridge, cidr, mtu })?;
                 text
+            }
+            Action::Vm(VmCommand::Add { name, host, network, address: None, .. }) => {
+                let mut lab = self.lab();
+                lab.add_new_guest(&name, host.parse()?, &network)?;
+                let Lease { cidr, mtu } = lab.start_dhcp(&name)?;
+                format!("{name} runs on {host}, and got the address {cidr} and the MTU {mtu} by DHCP")
             }
             Action::Vm(VmCommand::Move { name, host }) => {
                 self.lab().move_vm(&name, host.parse()?)?;

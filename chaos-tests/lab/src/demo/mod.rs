@@ -4,6 +4,7 @@
 //! ([`report::StepResult`]). An error, such as a timeout, stops the demo; a failed check does not. A step
 //! is repeated if the control pair was late during the gap that made it fail.
 
+mod addresses;
 mod centers;
 mod controllers;
 mod firewall;
@@ -53,6 +54,7 @@ const STEPS: &[Group] = &[
     &[("cut off a site, and reconnect it", &sites::cut_off)],
     &[("refuse a connection with a firewall", &firewall::refuse_connection)],
     &[("add a gateway to a VLAN, kill its host", &gateway::kill_gateway)],
+    &[("give new VMs their address and MTU", &addresses::hand_out_addresses)],
 ];
 
 /// Runs the demo in a new laboratory, inside the sandbox. Copies logs and databases to `keep` at the end.

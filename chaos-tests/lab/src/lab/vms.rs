@@ -2,14 +2,18 @@
 
 use std::collections::BTreeSet;
 
+use asterism_model::ETHERNET_MTU;
+
 use super::{Lab, unknown};
 use crate::{
     address::HostName,
+    answers::NetworkStatus,
+    dhcp::Lease,
     error::{LabError, Result},
     frames::current_mac,
-    host::HostState,
+    host::{BridgeRef, HostState},
     parallel,
-    vm::{Vm, VmSpec},
+    vm::{BRIDGE_DEADLINE, Vm, VmSpec},
 };
 
 impl Lab {
@@ -72,6 +76,31 @@ impl Lab {
             }
         }
         outcome
+    }
+
+    /// Creates a VM as a hypervisor starts a new image: its port has the network's MTU, but the guest has
+    /// that of Ethernet, and no address.
+    ///
+    /// # Errors
+    /// When the name, host or network is invalid.
+    pub fn add_new_guest(&mut self, name: &str, host: HostName, network: &str) -> Result<()> {
+        let NetworkStatus { id, mtu, .. } = self.network(network)?;
+        self.add_vm(VmSpec {
+            name: name.into(),
+            mtu,
+            ..VmSpec::new(network, BridgeRef::OfNetwork(id), host)
+        })?;
+        let lines = format!("addr flush dev eth0\nlink set eth0 mtu {ETHERNET_MTU}\n");
+        self.vm(name)?.netns().ip("removing the address", lines)
+    }
+
+    /// Makes a VM ask for its address and MTU by DHCP, and use them. Waits up to 60 s.
+    ///
+    /// # Errors
+    /// When there is no such VM, or no answer.
+    pub fn start_dhcp(&mut self, name: &str) -> Result<Lease> {
+        let lease = self.vm(name)?.ask_for_lease(BRIDGE_DEADLINE)?;
+        self.vms.get_mut(name).map_or(Ok(()), |vm| vm.use_lease(lease)).map(|()| lease)
     }
 
     /// Reattaches a host's VMs that were stopped or lost their ports in a reboot. Waits up to 60 s for each.

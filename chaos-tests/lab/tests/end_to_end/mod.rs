@@ -3,6 +3,7 @@
 //! Each test has its own laboratory. It observes only the hosts' databases, the VMs' traffic and the output
 //! for operators.
 
+mod addresses;
 mod adoption;
 mod attach;
 mod authority;

@@ -84,6 +84,7 @@ fn create(network: &str, pools: &[&str], tunnels: TunnelMode) -> Operation {
         (name(pool), PoolAttachmentSpec { transport: transport(), preferred_host })
     };
     Operation::CreateNetwork(NetworkSpec {
+        subnet: None,
         name: name(network),
         encapsulation: Encapsulation::Vxlan,
         mtu: None,

@@ -178,7 +178,7 @@ impl World {
     fn members_have_their_links(&self) -> Result<(), String> {
         let state = self.consensus.state();
         for network in state.networks().values().filter(|it| state.topology(it.id).is_some()) {
-            let (mut first, wanted) = (None, network.trunk.or(network.active_firewall().map(|_| network.id)));
+            let (mut first, wanted) = (None, network.trunk.or(network.has_flows().then_some(network.id)));
             for machine in state.participants_of(network).filter_map(|host| self.machine_at(&host.ovsdb)) {
                 let Machine { label, db, .. } = &self.machines[machine];
                 let link = db.link(network.id);
@@ -203,9 +203,9 @@ impl World {
             let Some(machine) = self.machine_at(&host.ovsdb) else { continue };
             let Machine { label, db, .. } = &self.machines[machine];
             let networks = state.networks().values().filter(|it| it.spans(host) && host.is_participant());
-            let wanted = networks.filter_map(|it| {
-                Some((it.id, &leader, it.active_firewall()?.policy().fails_closed(), false))
-            });
+            let wanted = networks
+                .filter(|it| it.has_flows())
+                .map(|it| (it.id, &leader, it.policy().is_some_and(|policy| policy.fails_closed()), false));
             let shown = db.rows.firewalls.iter().map(|(network, it)| {
                 let is_apart =
                     |port| it.tunnel_bridge.as_ref().is_some_and(|bridge| bridge.ports.contains(port));

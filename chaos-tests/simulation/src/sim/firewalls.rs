@@ -1,7 +1,9 @@
-//! Makes operators turn firewalls on and off. The simulation has their rows and bridges, but no flows.
+//! Makes operators turn firewalls and subnets on and off. The simulation has their rows and bridges, but no
+//! flows. `tests/addresses.rs` simulates the guests of a subnet.
 
 use asterism_model::{
-    Name, NetworkState, Operation,
+    Name, NetworkChange, NetworkState, Operation,
+    addresses::SubnetChange,
     firewall::{Edit, FailMode, FirewallChange, FirewallMode},
 };
 
@@ -18,6 +20,16 @@ pub fn draw(rng: &mut Rng, state: &NetworkState, networks: &[Name]) -> Option<Op
     let network = state.network_named(networks.get(rng.index(networks.len()))?)?;
     let (is_on, fail) = (network.active_firewall().is_some(), rng.pick(&[FailMode::Open, FailMode::Closed])?);
     let edits = match rng.below(3) {
+        0 if !is_on => {
+            let new = SubnetChange { prefix: "192.168.7.0/24".parse().ok(), ..SubnetChange::default() };
+            let change = NetworkChange {
+                subnet: Some(network.subnet().is_none().then(|| new.into())),
+                ..Default::default()
+            };
+            return rng
+                .chance(35)
+                .then(|| Operation::UpdateNetwork { network: network.name.clone(), change });
+        }
         0 if is_on => vec![Edit::Remove],
         1 if is_on => vec![Edit::Mode(FirewallMode::Off)],
         _ => vec![Edit::Mode(FirewallMode::Enforce), Edit::Fail(fail)],

@@ -412,6 +412,7 @@ fn create(rng: &mut Rng, name: Name, shape: Shape, pools: &[Name]) -> Operation 
     let preferred_pool = chosen.get(rng.index(chosen.len())).cloned().filter(|_| rng.chance(20));
     let attachment = || PoolAttachmentSpec { transport: transport(), preferred_host: None };
     Operation::CreateNetwork(NetworkSpec {
+        subnet: None,
         name,
         encapsulation: if rng.chance(70) { Encapsulation::Vxlan } else { Encapsulation::Gre },
         mtu: None,

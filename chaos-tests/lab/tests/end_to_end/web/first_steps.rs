@@ -16,7 +16,10 @@ fn external_an_operator_traces_restores_and_adds_a_pool_and_a_host() {
         let (_server, browser) = sign_in(&lab, "alice", AccessRole::Operator)?;
         activate(&browser, ".card a", "Create network")?;
         browser.click("dialog label", "p1")?;
-        assert_eq!(browser.text("dialog .field > span:not(details *)")?, "Name\nWay out (gateway)");
+        assert_eq!(
+            browser.text("dialog .field > span:not(details *)")?,
+            "Name\nSubnet (DHCP)\nWay out (gateway)"
+        );
         submit(&browser, "name", "blue")?;
         browser.expect("dialog pre", "network create blue --pool p1:storage --tunnels shared")?;
         activate(&browser, "dialog button", "Create")?;
@@ -26,6 +29,7 @@ fn external_an_operator_traces_restores_and_adds_a_pool_and_a_host() {
         stage::add_vms(&mut lab, "blue", &hosts)?;
         trace(&browser)?;
 
+        add_subnet(&browser)?;
         go(&browser, "#/networks/blue")?;
         activate(&browser, "a.button", "Rename")?;
         submit(&browser, "to", "red")?;
@@ -84,6 +88,24 @@ fn trace(browser: &Browser) -> Result<()> {
     browser.expect(".outcome.ok .topology .link.traced", "p1/h2")?;
     browser.expect(".topology .vms", "blue-p1h2")?;
     inspect(browser, "trace")
+}
+
+fn add_subnet(browser: &Browser) -> Result<()> {
+    go(browser, "#/networks/blue")?;
+    activate(browser, "a.button", "Edit")?;
+    browser.press("[name=subnet]", "", "10.7.0.0/24")?;
+    browser.press("[name=dns]", "", "9.9.9.9, 1.1.1.1")?;
+    inspect(browser, "subnet-form")?;
+    submit(browser, "pins", "vm:vm-blue-p1h1=10.7.0.2")?;
+    browser.expect(
+        "dialog pre",
+        "--subnet 10.7.0.0/24 --dns 9.9.9.9 --dns 1.1.1.1 --pin vm:vm-blue-p1h1=10.7.0.2",
+    )?;
+    browser.expect("dialog", "other DHCP servers")?;
+    apply(browser, "Apply")?;
+    browser.expect("[aria-label=VMs]", "10.7.0.2")?;
+    browser.expect("main", "1 of 252 addresses taken")?;
+    inspect(browser, "subnet")
 }
 
 fn add_silent_host(browser: &Browser) -> Result<()> {

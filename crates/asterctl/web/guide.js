@@ -24,7 +24,10 @@ export function nextStep({ pools, hosts, networks }) {
 }
 
 /**
- * @param {{ name: string, mtu: number, gateway?: object, pools: Record<string, { bridge?: string }> }} network
+ * @param {{
+ *   name: string, mtu: number, gateway?: object, subnet?: { prefix: string },
+ *   pools: Record<string, { bridge?: string }>
+ * }} network
  * @param {Pool[]} pools
  */
 export function attachCard({ name, mtu, gateway, subnet, pools: attachments }, pools) {

@@ -57,18 +57,24 @@ function placePools(stars, poolCenter, radius, isNarrow) {
   return pools.map((pool) => ({ ...pool, exit: exit(pool) }));
 }
 
-/** Places the hosts on a ring with a gap toward the exit. The standby is next to the gap, then a VLAN. */
+/**
+ * Places the hosts on a ring with a gap toward the exit. The standby is above the gap, so that its links miss the
+ * label below the center. A VLAN follows it.
+ */
 function placeHosts(pool, ring) {
   const { members, center, standby } = pool.star;
   const order = (it) => (it.host === standby ? 0 : it.gateway ? 1 : 2);
   const outer = members
     .filter(({ host }) => host !== center?.holder)
     .sort((a, b) => order(a) - order(b) || compareNames(a.host, b.host));
+  const turn = Math.cos(pool.exit) > 0 ? -TAU : TAU;
+  // Opposite the exit, the links of a single host would run through the center.
+  const places = outer.length === 1 ? 4 : outer.length + 1;
   return members.map((member) => {
     const index = outer.indexOf(member);
     if (index < 0) return { ...member, pool, x: pool.x, y: pool.y, angle: null };
-    const share = center ? (index + 1) / (outer.length + 1) : (index + 0.5) / outer.length;
-    const angle = pool.exit + TAU * share;
+    const share = center ? (index + 1) / places : (index + 0.5) / outer.length;
+    const angle = pool.exit + turn * share;
     return { ...member, pool, ...polar(pool, angle, ring), angle };
   });
 }

@@ -1,5 +1,5 @@
 // Draws a generated network with one dead host in place of the page. Returns how many pairs of hosts or pools
-// overlap.
+// overlap, plus how many links between pools of two hosts run through a third host.
 
 const [poolCount, hostCount] = arguments;
 const { h, render } = await import("/dom.js");
@@ -43,4 +43,13 @@ function overlaps(selector) {
   const touch = (a, b) => Math.hypot(a.x - b.x, a.y - b.y) < a.radius + b.radius;
   return circles.flatMap((a, index) => circles.slice(0, index).filter((b) => touch(a, b))).length;
 }
-return overlaps(".pool circle") + overlaps(".host circle.mark");
+
+function crossings() {
+  const places = [...main.querySelectorAll(".position")].map((it) => it.transform.baseVal[0].matrix);
+  const isOn = (line, { e, f }) => line.isPointInStroke(new DOMPoint(e, f));
+  const lines = [...main.querySelectorAll(".link.trunk .target")];
+  const isEnd = (line, { e, f }) =>
+    [0, line.getTotalLength()].map((at) => line.getPointAtLength(at)).some(({ x, y }) => Math.hypot(x - e, y - f) < 1);
+  return lines.filter((line) => places.some((place) => isOn(line, place) && !isEnd(line, place))).length;
+}
+return overlaps(".pool circle") + overlaps(".host circle.mark") + (hostCount === 2 ? crossings() : 0);

@@ -91,7 +91,7 @@ fn lose_quorum(lab: &mut Lab, browser: &Browser) -> Result<()> {
 
 /// The laboratory can't run 512 hosts, so the page draws generated topologies.
 fn draw_large_networks(browser: &Browser) -> Result<()> {
-    for (pools, hosts) in [(3, 5), (1, 32), (6, 8), (16, 32)] {
+    for (pools, hosts) in [(2, 2), (3, 5), (1, 32), (6, 8), (16, 32)] {
         let overlaps = browser.run(include_str!("draw.js"), &[pools.into(), hosts.into()])?;
         inspect(browser, &format!("topology-{pools}x{hosts}"))?;
         assert_eq!(overlaps, 0, "{pools} pools of {hosts} hosts");

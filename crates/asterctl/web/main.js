@@ -15,7 +15,7 @@ import { tracePage } from "./pages/trace.js";
 import { vmPage, vmsPage } from "./pages/vms.js";
 import { href, route } from "./route.js";
 import { isOperator, readCaller, readEvents, readStatus, redraw, refresh, start } from "./store.js";
-import { networkState } from "./tables.js";
+import { countAlarms, networkState } from "./tables.js";
 import { counted } from "./text.js";
 import { narrowScreen } from "./topology/picture.js";
 import { badge, heading, loaded, note, prose } from "./widgets.js";
@@ -43,7 +43,7 @@ function application() {
   const { section: path, name } = route();
   const section = SECTIONS.find((it) => it.path === path) ?? NOT_FOUND;
   const page = (name && section.item) || section.list;
-  const alarms = status.data?.alarms.length;
+  const alarms = countAlarms(status.data?.openAlarms ?? []);
   document.title = `${alarms ? `(${alarms}) ` : ""}${name || section.title} · Asterism`;
   return [
     h("button.skip", { onclick: () => focus("h1") }, "Skip to content"),
@@ -87,7 +87,11 @@ function clusterState({ data, error, isOverdue }) {
   if (error) return ["critical", "disconnected"];
   if (isOverdue) return ["warning", "no answer"];
   if (!data) return ["unknown", "connecting"];
-  if (data.alarms.length > 0) return [data.alarms[0].severity, counted(data.alarms.length, "alarm")];
+  const alarms = data.openAlarms.filter((it) => it.severity !== "unknown");
+  const silenced = alarms.filter((it) => it.silence).length;
+  const count = counted(alarms.length, "alarm") + (silenced > 0 ? `, ${silenced} silenced` : "");
+  if (alarms.length > 0) return [alarms.some((it) => it.severity === "critical") ? "critical" : "warning", count];
+  if (data.alarms.length > 0) return ["unknown", "unknown"];
   const isSettled = data.networks.every((it) => ["ok", "note"].includes(networkState(it)[0]));
   return isSettled ? ["ok", "healthy"] : ["note", "changing"];
 }

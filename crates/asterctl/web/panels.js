@@ -6,7 +6,7 @@ import { href, route, withParams } from "./route.js";
 import { remedyView } from "./runbook.js";
 import { alarmsOf, read, readEvents, readStatus, readVms, runningVms } from "./store.js";
 import { vmTable } from "./tables.js";
-import { counted, duration, term } from "./text.js";
+import { counted, duration, poolOf, term } from "./text.js";
 import {
   badge,
   card,
@@ -23,6 +23,7 @@ import {
 } from "./widgets.js";
 
 const FEW_ALARMS = 5;
+const FEW_PROBLEMS = 3;
 const FEW_EVENTS = 6;
 const FEW_NETWORKS = 3;
 const FEW_VMS = 20;
@@ -46,42 +47,68 @@ const REMEDIES = { data_plane: "the switches fail over", election: "the leader e
 
 export function alarmList(alarms) {
   if (alarms.length === 0) return null;
-  // Checks without a result must not hide the failure that causes them.
-  const sorted = alarms.toSorted((a, b) => (a.severity === "unknown") - (b.severity === "unknown"));
+  // Checks without a result must not hide the failure that causes them. Silenced alarms are known already.
+  const rank = ({ silence, severity, isUnseen }) => (silence ? 2 : Number(isUnseen || severity === "unknown"));
+  const sorted = alarms.toSorted((a, b) => rank(a) - rank(b));
   const shown = route().params.alarms ? sorted : sorted.slice(0, FEW_ALARMS);
   return h(
     "ul.alarms",
     { "aria-label": "Alarms" },
     shown.map(alarmBanner),
     shown.length < alarms.length &&
-      h("li", h("a", { href: withParams({ alarms: "all" }) }, `Show all ${alarms.length} alarms`)),
+      h("li", h("a", { href: withParams({ alarms: "all" }) }, `Show ${alarms.length - shown.length} more`)),
   );
 }
 
-function alarmBanner({ id, severity, object, about, what, remedy, vms, vms_at_risk, effects = {}, silence }) {
-  const effect = ({ example, count }) => h("p", "Also: ", prose(example), count > 1 && ` (and ${count - 1} more)`);
+function alarmBanner(alarm) {
+  const { id, severity, silence, isUnseen } = alarm;
   const button = changeButton(silence ? "End silence" : "Silence", silence ? "unsilence" : "silence", { entry: id });
   return h(
     "li.banner",
-    { class: silence ? "note" : severity },
-    h("p", badge([severity, severity]), " ", h("strong", subject(object, about)), ": ", prose(what)),
-    vmLine("VMs: ", vms),
-    vmLine("VMs at risk: ", vms_at_risk),
-    Object.values(effects).map(effect),
-    remedy && remedyView(remedy),
+    { class: silence || isUnseen ? "note" : severity },
+    isUnseen ? unseenAlarm(alarm) : seenAlarm(alarm),
     silence && h("p", h("strong", "Silenced until ", time(silence.until), ": "), h("bdi", silence.reason)),
     severity !== "unknown" && button && h("div.actions", button),
   );
 }
 
+const withoutRemedy = (text) => text.split("; do: ")[0];
+
+function unseenAlarm({ severity, text }) {
+  return [
+    h("p", badge([severity, severity]), " ", prose(withoutRemedy(text))),
+    note("This alarm has not ended yet. Another fault hides it, or it was repaired only a moment ago."),
+  ];
+}
+
+function seenAlarm({ severity, object, about, what, remedy, vms, vms_at_risk, others, effects = {} }) {
+  const effect = ({ example, count }) => h("p", "Also: ", prose(example), count > 1 && ` (and ${count - 1} more)`);
+  return [
+    h("p", badge([severity, severity]), " ", h("strong", subject(object, about)), ": ", prose(what)),
+    vmLine("VMs: ", vms),
+    vmLine("VMs at risk: ", vms_at_risk),
+    others.slice(0, FEW_PROBLEMS).map((it) => h("p", "Also: ", prose(it.what))),
+    others.length > FEW_PROBLEMS && h("p", `And ${others.length - FEW_PROBLEMS} more of this kind.`),
+    Object.values(effects).map(effect),
+    remedy && remedyView(remedy),
+  ];
+}
+
 function vmLine(label, interfaces) {
-  if (!interfaces) return null;
+  if (interfaces.length === 0) return null;
   const known = new Map(readVms().data?.items.map((vm) => [`${vm.host} ${vm.port}`, vm]));
   const found = interfaces.map((it) => known.get(`${it.host} ${it.port}`) ?? it);
   return h("p", h("strong", label), vmLinks(found, FEW_VMS));
 }
 
-export const alarmsAbout = (type, name) => alarmList(alarmsOf(type, name));
+/** A network also gets the alarms that put its VMs at risk, and a pool those of its hosts. */
+export function alarmsAbout(type, name) {
+  const { alarms, hosts } = readStatus().data;
+  const members = type === "pool" ? hosts.filter((host) => poolOf(host.name) === name) : [];
+  const own = new Set([...alarmsOf(type, name), ...members.flatMap((host) => alarmsOf("host", host.name))]);
+  const isRisk = (alarm) => type === "network" && alarm.vms_at_risk.some((vm) => vm.network === name);
+  return alarmList(alarms.filter((alarm) => own.has(alarm) || isRisk(alarm)));
+}
 
 /** Links the object to its page. */
 function subject({ type, name }, about) {
@@ -89,7 +116,10 @@ function subject({ type, name }, about) {
   return h("a", { href: href(`${type}s`, type === "controller" ? "" : name) }, about);
 }
 
-/** A filter for the events of a network, of the tunnels that it shares, and of its pools. Without a name, all pass. */
+/**
+ * A filter for the events of a network, and for those of its shared tunnels and its pools since it was created.
+ * Without a name, all pass.
+ */
 export function eventsOf(network) {
   const { sharing, pools = {} } = readStatus().data?.networks.find((it) => it.name === network) ?? {};
   const isOutageInPools = (fields) => {
@@ -97,11 +127,23 @@ export function eventsOf(network) {
     const isInside = places.length > 0 && places.every((place) => Object.hasOwn(pools, place.split("/")[0]));
     return Boolean(fields.since) && !fields.network && isInside;
   };
-  return ({ fields }) =>
+  const isNamed = (fields) => [fields.network, fields.renamed_to].includes(network);
+  // An event without other networks is from a time when the tunnels had only that one.
+  const isOfTunnels = (fields) => Number(fields.tunnels_id) === sharing?.tunnels_id && fields.other_networks !== "0";
+  const creation = network && readEvents().data?.find((it) => it.event === "network_created" && isNamed(it.fields));
+  return ({ fields, sequence }) =>
     !network ||
-    [fields.network, fields.renamed_to].includes(network) ||
-    Number(fields.tunnels_id) === sharing?.tunnels_id ||
-    isOutageInPools(fields);
+    isNamed(fields) ||
+    (sequence > (creation?.sequence ?? 0) && (isOfTunnels(fields) || isOutageInPools(fields)));
+}
+
+/** An event of shared tunnels names the oldest of their networks. This names `network` in its place. */
+export function seenFrom(network, event) {
+  const { text, fields } = event;
+  const subject = `network ${fields.network} and `;
+  if (!network || !fields.tunnels_id || fields.renamed_to === network || !text.includes(subject)) return event;
+  const renamed = text.replace(subject, () => `network ${network} and `);
+  return { ...event, text: renamed, fields: { ...fields, network, renamed_to: undefined } };
 }
 
 /** The newest events of a network, or of the cluster. */
@@ -109,7 +151,7 @@ export function recentEvents(network) {
   const isShown = eventsOf(network);
   return card(
     "Recent events",
-    loaded(readEvents(), (events) => eventList(events.filter(isShown))),
+    loaded(readEvents(), (events) => eventList(events.filter(isShown).map((it) => seenFrom(network, it)))),
     h("a", { href: href("events", "", { network }) }, "All events"),
   );
 }
@@ -128,13 +170,15 @@ export function eventText({ event, text, fields }) {
 }
 
 export function eventList(events) {
-  const line = (it) => h("li", { key: it.sequence }, time(it.at), eventText(it));
+  const brief = (it) => (it.fields?.remedy ? { ...it, text: withoutRemedy(it.text) } : it);
+  const line = (it) => h("li", { key: it.sequence }, time(it.at), eventText(brief(it)));
   return events.length > 0 ? h("ul.lines.events", events.slice(0, FEW_EVENTS).map(line)) : note("No events.");
 }
 
 export const vmCard = (isShown) =>
-  card(
-    "VMs",
+  h(
+    "section.card.leading",
+    h("h2", "VMs"),
     loaded(readVms(), ({ items }) => vmTable(items.filter(isShown))),
   );
 

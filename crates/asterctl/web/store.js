@@ -2,6 +2,7 @@
 // read is polled, and each new response draws again.
 
 import { networkPath, request } from "./api.js";
+import { poolOf, portName } from "./text.js";
 
 const TICK_MS = 250;
 /** The pause between two requests is at least this multiple of the response time, to spare a busy cluster. */
@@ -10,6 +11,8 @@ const MAX_PAUSE_MS = 10_000;
 const KEEP_UNUSED_MS = 30_000;
 const OVERDUE_MS = 3000;
 const MAX_EVENTS = 4000;
+/** What a VM can suffer, worst first. */
+export const HARMS = ["cut off", "affected", "at risk"];
 
 const resources = new Map();
 const used = new Set();
@@ -50,6 +53,10 @@ export function readFirewall(network) {
 export const readEvents = () => read("events", { intervalMs: 1000, load: loadEvents });
 /** Worst first. */
 export const alarmsOf = (type, name) => readStatus().data?.alarmsByObject.get(`${type} ${name}`) ?? [];
+/** What the alarms say of a VM's interface: its `severity`, and a `word` of `HARMS`. Missing if none names it. */
+export const harmOf = (vm) => readStatus().data?.harms.get(portName(vm));
+/** The same for all interfaces of a network, host or pool. */
+export const harmsIn = (type, name) => readStatus().data?.harmsByObject.get(`${type} ${name}`) ?? [];
 export const isOperator = () => ["operator", "admin"].includes(readCaller().data?.role);
 
 /** Reads everything again as soon as the backoff allows. */
@@ -63,22 +70,83 @@ const get = async (path, query) => (await request({ path, query })).data;
 async function loadStatus() {
   const status = await get("status");
   for (const alarm of status.alarms) alarm.about = alarm.about.replace(/^replica /, "controller ");
+  const harms = harmsByPort(status.alarms);
+  status.alarms = merged(status.alarms);
   const silent = status.alarms.filter((it) => it.alarm === "controller_down");
   const isLeaderless = Boolean(status.stale);
   const unchecked = status.alarms.filter((it) => isLeaderless && it.severity === "unknown");
-  const quorum = status.alarms.find((it) => it.check === "quorum-critical" && it.object.type === "cluster");
+  const isLoss = (it) => isLeaderless || ["no_quorum", "no_leader"].includes(it.alarm);
+  const ofCluster = status.alarms.filter((it) => it.check === "quorum-critical" && it.object.type === "cluster");
+  const quorum = ofCluster.find(isLoss);
   const names = (alarms) => alarms.map((it) => it.about).join(", ");
   if (quorum && silent.length > 0) quorum.what += `. No answer from ${names(silent)}`;
   if (quorum && isLeaderless) quorum.what += `. Unknown: ${[...new Set(unchecked.map((it) => it.check))].join(", ")}`;
   const absorbed = quorum ? [...silent, ...unchecked] : [];
-  return { ...status, alarms: status.alarms.filter((it) => !absorbed.includes(it)), alarmsByObject: byObject(status) };
+  const alarms = status.alarms.filter((it) => !absorbed.includes(it));
+  const indexes = { alarmsByObject: byObject(status), harms, harmsByObject: harmsByObject(harms) };
+  const openAlarms = [...alarms, ...(quorum || isLeaderless ? [] : await loadUnseen(alarms))];
+  return { ...status, ...indexes, alarms, openAlarms, isHarmKnown: !alarms.some(mayHideVms) };
+}
+
+/** The rest of `asterctl alarm list`: alarms that another fault hides, or whose repair has not lasted long enough. */
+async function loadUnseen(alarms) {
+  // The page stays useful without them.
+  const { items } = await get("alarms").catch(() => ({ items: [] }));
+  const seen = new Set(alarms.filter((it) => it.severity !== "unknown").map((it) => it.id));
+  const unseen = items.filter((it) => !seen.has(it.id) && it.severity !== "ended" && !it.id.endsWith(":others"));
+  return unseen.map((it) => ({ ...it, isUnseen: true }));
+}
+
+/** Only the text of an alarm says that the leader does not know the VMs of a host. */
+function mayHideVms({ severity, what, effects = {} }) {
+  const texts = [what, ...Object.values(effects).map((it) => it.example)];
+  return severity === "unknown" || texts.some((text) => text.includes("its VMs are not known"));
+}
+
+/** Problems with one id are one alarm, as in `asterctl alarm list`. The worst is first, and `others` has the rest. */
+function merged(problems) {
+  const groups = Map.groupBy(problems, (it) => (it.severity === "unknown" ? it : it.id));
+  return [...groups.values()].map((group) => {
+    const all = (field) => group.flatMap((it) => it[field] ?? []);
+    const [first, ...others] = group;
+    return { ...first, others, networks: all("networks"), vms: all("vms"), vms_at_risk: all("vms_at_risk") };
+  });
+}
+
+/** The worst harm of each interface that a problem names. */
+function harmsByPort(problems) {
+  const harms = problems.flatMap((problem) => [
+    (problem.vms ?? []).map((vm) => ({ vm, severity: problem.severity, word: wordFor(problem, vm) })),
+    (problem.vms_at_risk ?? []).map((vm) => ({ vm, severity: "warning", word: "at risk" })),
+  ]);
+  const rank = ({ word, severity }) => 2 * HARMS.indexOf(word) + (severity !== "critical");
+  const worstLast = harms.flat().sort((a, b) => rank(b) - rank(a));
+  return new Map(worstLast.map((harm) => [portName(harm.vm), harm]));
+}
+
+/** The alarm of a lost host or pool also names VMs elsewhere, which may only have lost their gateway. */
+function wordFor(problem, vm) {
+  const { alarm, severity, object } = problem;
+  const isLost = ["unreachable", "dead", "pool_unreachable"].includes(alarm);
+  const isCutOff = isLost
+    ? [vm.host, poolOf(vm.host)].includes(object.name)
+    : ["cut_off", "stranded"].includes(alarm) || isCutByFirewall(problem);
+  return isCutOff && severity === "critical" ? "cut off" : "affected";
+}
+
+/** Only the text tells such a port from other lost frames. @param {{ what: string }} problem */
+export const isCutByFirewall = ({ what }) => what.includes("the firewall cuts port ");
+
+function harmsByObject(harms) {
+  const owners = [(vm) => `network ${vm.network}`, (vm) => `host ${vm.host}`, (vm) => `pool ${poolOf(vm.host)}`];
+  return new Map(owners.flatMap((owner) => [...Map.groupBy(harms.values(), ({ vm }) => owner(vm))]));
 }
 
 /** An alarm also belongs to the networks and hosts of the VMs that it harms. */
 function byObject({ alarms }) {
   const all = new Map();
   for (const alarm of alarms) {
-    const { object, networks = [], vms = [] } = alarm;
+    const { object, networks, vms } = alarm;
     const ofVms = vms.flatMap((vm) => [`network ${vm.network}`, `host ${vm.host}`]);
     for (const key of new Set([`${object.type} ${object.name}`, ...networks.map((it) => `network ${it}`), ...ofVms])) {
       all.set(key, [...(all.get(key) ?? []), alarm]);

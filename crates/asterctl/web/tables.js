@@ -2,9 +2,20 @@
 
 import { h } from "./dom.js";
 import { href } from "./route.js";
-import { alarmsOf, readVms, runningVms } from "./store.js";
+import { alarmsOf, harmOf, HARMS, harmsIn, readStatus, readVms, runningVms } from "./store.js";
 import { compareNames, compareVms, counted, isMesh, matches, poolOf, term, vlanName, vmName } from "./text.js";
-import { badge, hostLink, listed, networkLink, poolLink, table, time, vmLink, vmLinks } from "./widgets.js";
+import {
+  badge,
+  harmedFirst,
+  hostLink,
+  listed,
+  networkLink,
+  poolLink,
+  table,
+  time,
+  vmLink,
+  vmLinks,
+} from "./widgets.js";
 
 const SEVERITIES = ["critical", "warning", "unknown", "note", "ok"];
 const UNKNOWN = ["unknown", "unknown"];
@@ -19,31 +30,68 @@ const NONE = h("span.muted", "none");
 // The leader's first attempt to connect has not ended yet.
 const isUntried = ({ session, last_error }) => session === "connecting" && !last_error;
 
+const worstOf = (items) => SEVERITIES.find((severity) => items.some((it) => it.severity === severity));
+
+/** A check without a result is listed with the alarms, but is none. */
+export const countAlarms = (alarms) => new Set(alarms.filter((it) => it.severity !== "unknown")).size;
+
+/** Such as "1 VM cut off, 2 affected". VMs at risk are only counted while none suffers. Null without any harm. */
+export function harmState(harms) {
+  const vms = [...Map.groupBy(harms, ({ vm }) => `${vm.host} ${vm.name}`).values()];
+  const byWord = Map.groupBy(vms, (ofVm) => HARMS.find((word) => ofVm.some((it) => it.word === word)));
+  const words = HARMS.filter((word) => byWord.has(word) && (word !== "at risk" || byWord.size === 1));
+  const count = (word, index) => (index > 0 ? byWord.get(word).length : counted(byWord.get(word).length, "VM"));
+  return words.length > 0 ? [worstOf(harms), words.map((word, i) => `${count(word, i)} ${word}`).join(", ")] : null;
+}
+
+const suffered = (harms) => harms.filter((it) => it.word !== "at risk");
+
 /** Only alarms decide how bad a state is. `remark` says what is unusual, if anything. */
 function stateOf(alarms, remark, usual = "up") {
-  const worst = SEVERITIES.find((severity) => alarms.some((it) => it.severity === severity));
-  if (worst) return [worst, remark || counted(new Set(alarms).size, "alarm")];
+  const [worst, count] = [worstOf(alarms), countAlarms(alarms)];
+  if (worst) return [worst, remark || (count > 0 ? counted(count, "alarm") : "unknown")];
   return remark ? ["note", remark] : ["ok", usual];
 }
 
+/** Adds what the VMs of a host or pool suffer to a remark. */
+const withHarm = (remark, type, name) =>
+  [remark, harmState(suffered(harmsIn(type, name)))?.[1]].filter(Boolean).join(", ");
+
 export function networkState(network) {
   if (!network.status || network.status.hosts_untried > 0) return UNKNOWN;
-  return stateOf(alarmsOf("network", network.name), networkRemark(network));
+  const [alarms, harms] = [alarmsOf("network", network.name), harmsIn("network", network.name)];
+  // A risk must not stand for a critical alarm that names no VM.
+  const harm = harmState(worstOf(alarms) === "critical" ? suffered(harms) : harms);
+  return harm ? [worstOf(alarms) ?? harm[0], harm[1]] : stateOf(alarms, networkRemark(network, alarms));
 }
 
-function networkRemark(network) {
+/** Whether a host of the network has failed or is in maintenance, and the alarms name all VMs that this harms. */
+function hasKnownOutage({ pools }) {
+  const isAway = ({ name, standing, status }) =>
+    alarmsOf("host", name).length + alarmsOf("pool", poolOf(name)).length > 0 ||
+    (standing !== "enabled" && status?.session !== "connected");
+  const { hosts, isHarmKnown } = readStatus().data;
+  return isHarmKnown && hosts.some((host) => Object.hasOwn(pools, poolOf(host.name)) && isAway(host));
+}
+
+/** For a network of which no alarm names a VM. */
+function networkRemark(network, alarms) {
   const { status, root, conversion } = network;
   if (status.hosts === 0) return "no hosts";
   if (!root && !isMesh(network)) return "no root";
-  if (status.pairs_disconnected > 0) return `${counted(status.pairs_disconnected, "pair")} disconnected`;
-  if (status.links_up < status.links) return `${counted(status.links - status.links_up, "link")} not up`;
+  if (status.pairs_disconnected > 0 || status.links_up < status.links) {
+    if (alarms.length > 0) return null;
+    if (hasKnownOutage(network)) return "no VM affected";
+    if (status.pairs_disconnected > 0) return `${counted(status.pairs_disconnected, "pair")} disconnected`;
+    return `${counted(status.links - status.links_up, "link")} not up`;
+  }
   if (conversion) return "converting";
   return status.hosts_programmed < status.hosts && "hosts pending";
 }
 
 export function hostState(host) {
   if (!host.status || isUntried(host.status)) return UNKNOWN;
-  return stateOf(alarmsOf("host", host.name), hostRemark(host));
+  return stateOf(alarmsOf("host", host.name), withHarm(hostRemark(host), "host", host.name));
 }
 
 function hostRemark({ status, standing, offices }) {
@@ -57,11 +105,12 @@ export function poolState(pool, hosts) {
   if (pool.xapi?.status && isUntried(pool.xapi.status)) return UNKNOWN;
   const members = hosts.filter((host) => host.name.startsWith(`${pool.name}/`));
   const alarms = [...alarmsOf("pool", pool.name), ...members.flatMap((host) => alarmsOf("host", host.name))];
-  if (pool.xapi?.status && pool.xapi.status.session !== "connected") return stateOf(alarms, "XAPI not answering");
-  if (members.length === 0) return stateOf(alarms, "no hosts");
+  const state = (remark) => stateOf(alarms, withHarm(remark, "pool", pool.name));
+  if (pool.xapi?.status && pool.xapi.status.session !== "connected") return state("XAPI not answering");
+  if (members.length === 0) return state("no hosts");
   if (members.some((host) => !host.status || isUntried(host.status))) return UNKNOWN;
   const silent = members.filter((host) => host.status.session !== "connected").length;
-  return stateOf(alarms, silent > 0 && `${counted(silent, "host")} not answering`);
+  return state(silent > 0 && `${counted(silent, "host")} not answering`);
 }
 
 export function replicaState({ node, status, refused, hung_disk, is_drained }) {
@@ -95,8 +144,7 @@ export function networkTable(networks, query, limit = Infinity) {
     [name, description, vni, gateway && vlanName(gateway), firewall?.mode, vms.get(name)?.map(vmName)],
     Object.entries(pools).map(([pool, it]) => [pool, it.bridge]),
   ];
-  const harmedVms = ({ name }) =>
-    alarmsOf("network", name).flatMap((alarm) => alarm.vms?.filter((vm) => vm.network === name) ?? []).length;
+  const harmedVms = ({ name }) => suffered(harmsIn("network", name)).length;
   const found = networks.filter((it) => matches(query, words(it)));
   return table("networks", problemsFirst(found, networkState, harmedVms).slice(0, limit), {
     Network: (it) => [
@@ -163,18 +211,23 @@ export function poolTable({ pools, hosts }, query) {
   });
 }
 
+function harmBadge(vm) {
+  const harm = harmOf(vm);
+  return harm && [" ", badge([harm.severity, harm.word])];
+}
+
 export function vmTable(vms, query) {
   const addresses = (vm) => [...new Set([vm.assigned_address ?? [], vm.addresses].flat())];
   const found = vms.filter((it) =>
     matches(query, [it.name, it.vm, it.mac, addresses(it), it.network, it.host, it.port]),
   );
   const columns = {
-    VM: vmLink,
+    VM: (it) => [vmLink(it), harmBadge(it)],
     Network: (it) => networkLink(it.network),
     Host: (it) => [hostLink(it.host), it.last_seen && [" ", badge(["warning", ["last seen ", time(it.last_seen)]])]],
     MAC: (it) => it.mac,
     Addresses: (it) => listed(addresses(it), String, 3),
     Port: (it) => (it.is_waiting ? `${it.port} (waiting)` : it.port),
   };
-  return table("VMs", found.sort(compareVms), columns, (it) => `${it.host} ${it.port}`);
+  return table("VMs", harmedFirst(found.sort(compareVms)), columns, (it) => `${it.host} ${it.port}`);
 }

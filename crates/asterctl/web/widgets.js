@@ -2,6 +2,7 @@
 
 import { h } from "./dom.js";
 import { href, route, setParams, withParams } from "./route.js";
+import { HARMS, harmOf } from "./store.js";
 import { vmName } from "./text.js";
 
 const ROWS_PER_PAGE = 50;
@@ -15,11 +16,25 @@ export const poolLink = linkTo("pools");
 /** A number, as in Proxmox VE, identifies a VM only in its pool. */
 const vmId = ({ vm, host }) => (/^\d+$/.test(vm) ? { id: vm, pool: host.split("/")[0] } : { id: vm });
 export const vmHref = (vm) => href("vms", vm.host, vm.vm ? vmId(vm) : { port: vm.port });
-export const vmLink = (vm) => h("a", { href: vmHref(vm) }, h("bdi", vmName(vm)));
+
+export function vmLink(vm) {
+  const harm = harmOf(vm);
+  return h("a", { href: vmHref(vm), class: harmClasses(harm), title: harm?.word }, h("bdi", vmName(vm)));
+}
+
+/** A VM that is only at risk works, and looks so. */
+export const harmClasses = (harm) =>
+  harm && harm.word !== "at risk" ? ["harmed", harm.severity, harm.word === "cut off" && "cut-off"] : [];
+
+/** Keeps the order of interfaces that suffer the same. */
+export function harmedFirst(interfaces) {
+  const rank = (vm) => HARMS.indexOf(harmOf(vm)?.word ?? "at risk");
+  return interfaces.toSorted((a, b) => rank(a) - rank(b));
+}
 
 /** Links each VM once, though it may have several interfaces. @param {object[]} interfaces @param {number} limit */
 export const vmLinks = (interfaces, limit) =>
-  listed([...new Map(interfaces.map((vm) => [vmHref(vm), vm])).values()], vmLink, limit);
+  listed([...Map.groupBy(harmedFirst(interfaces), vmHref).values()], ([vm]) => vmLink(vm), limit);
 
 export const badge = ([severity, text]) => h("span.badge", { class: severity }, text);
 export const note = (...text) => h("p.muted", text);

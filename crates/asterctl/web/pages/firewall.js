@@ -4,7 +4,8 @@ import { allowButton, recordedEnds } from "../changes/allow.js";
 import { changeButton } from "../changes/dialog.js";
 import { selectableVms } from "../changes/selectors.js";
 import { h } from "../dom.js";
-import { readFirewall } from "../store.js";
+import { alarmList } from "../panels.js";
+import { alarmsOf, isCutByFirewall, readFirewall } from "../store.js";
 import { FIREWALL_STATES } from "../tables.js";
 import { badge, card, facts, heading, hostLink, listed, loaded, networkLink, note, prose, table } from "../widgets.js";
 
@@ -49,6 +50,7 @@ export function firewallPage({ networks }, network) {
       changeButton("Settings", "firewall", { network }),
       changeButton("Delete", "firewall-delete", { network }),
     ),
+    alarmList(alarmsOf("network", network).filter(isOfFirewall)),
     loaded(readFirewall(network), (/** @type {Firewall} */ firewall) => [
       banners(firewall),
       rulesCard(firewall),
@@ -58,6 +60,9 @@ export function firewallPage({ networks }, network) {
     ]),
   ];
 }
+
+/** @param {{ alarm: string, what: string, others: { what: string }[] }} it */
+const isOfFirewall = (it) => it.alarm.startsWith("firewall_") || [it, ...it.others].some(isCutByFirewall);
 
 /**
  * @type {<Row>(noun: string, rows: Row[], columns: Record<string, (row: Row) => unknown>,

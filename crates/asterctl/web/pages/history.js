@@ -1,7 +1,7 @@
 // The events and the audit trail, newest first.
 
 import { h } from "../dom.js";
-import { eventsOf, eventText } from "../panels.js";
+import { eventsOf, eventText, seenFrom } from "../panels.js";
 import { route } from "../route.js";
 import { isOperator, read, readEvents } from "../store.js";
 import { compareNames, matches, term } from "../text.js";
@@ -35,7 +35,11 @@ export function eventsPage({ networks }) {
   const isOfNetwork = eventsOf(network);
   const afterGap = events.data?.find((it, at, all) => it.sequence !== (all[at + 1]?.sequence ?? 0) + 1);
   const sharers = networks.filter((it) => it.sharing);
-  const isShown = (it) => passes(kind, it.event) && isOfNetwork(it) && matches(q, [it.text]);
+  const shown = (items) =>
+    items
+      .filter((it) => passes(kind, it.event) && isOfNetwork(it))
+      .map((it) => seenFrom(network, it))
+      .filter((it) => matches(q, [it.text]));
   return [
     heading(
       "Events",
@@ -55,7 +59,7 @@ export function eventsPage({ networks }) {
     ),
     card(
       null,
-      loaded(events, (items) => table("events", items.filter(isShown), EVENT_COLUMNS, sequence)),
+      loaded(events, (items) => table("events", shown(items), EVENT_COLUMNS, sequence)),
       afterGap && note("The history is complete only since ", time(afterGap.at), "."),
     ),
   ];

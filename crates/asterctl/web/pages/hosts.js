@@ -27,16 +27,15 @@ export function hostPage(status, name) {
   const withoutError = (text) => (error ? text.replace(` (${error})`, "").replace(`: ${error}`, "") : text);
   return [
     heading(name, hostState(host), drainButton(name, host.standing)),
-    alarmsAbout("host", name),
     h(
-      "div.columns",
+      "div.columns.ordered",
       h(
         "div.stack",
-        detailsCard(host, !isInAlarm && error, withoutError(host.status?.waiting_for ?? "")),
         vmCard((vm) => vm.host === name),
+        detailsCard(host, !isInAlarm && error, withoutError(host.status?.waiting_for ?? "")),
         card("Explanation", explanation(hostPath(name), withoutError)),
       ),
-      card("What if it fails?", whatIf(`host:${name}`)),
+      h("div.stack", alarmsAbout("host", name), card("What if it fails?", whatIf(`host:${name}`))),
     ),
   ];
 }

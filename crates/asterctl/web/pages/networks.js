@@ -50,22 +50,24 @@ export function networkPage(status, name) {
       button("Delete", "delete"),
     ),
     network?.description ? note(h("bdi", network.description)) : null,
-    loaded(read(`${networkPath(name)}/topology`, { intervalMs: 1000 }), (topology) => [
+    loaded(read(`${networkPath(name)}/topology`, { intervalMs: 1000 }), (topology) =>
       h(
-        "div.columns",
-        topologyCard(topology, vms),
-        h("div.stack", selectionCard(topology, vms), alarmsAbout("network", name), recentEvents(name)),
-      ),
-      h(
-        "div.columns",
+        "div.columns.ordered",
         h(
           "div.stack",
+          topologyCard(topology, vms),
           vmCard((vm) => vm.network === name),
           card("Explanation", explanation(networkPath(name))),
         ),
-        network && h("div.stack", attachCard(network, status.pools), settingsCard(network, topology)),
+        h(
+          "div.stack",
+          selectionCard(topology, vms),
+          alarmsAbout("network", name),
+          recentEvents(name),
+          network && [attachCard(network, status.pools), settingsCard(network, topology)],
+        ),
       ),
-    ]),
+    ),
   ];
 }
 

@@ -1,20 +1,20 @@
-// The first page: alarms, then the state of the cluster.
+// The first page: the state of the cluster, then its alarms.
 
 import { changeButton } from "../changes/dialog.js";
 import { h } from "../dom.js";
 import { nextStep } from "../guide.js";
 import { alarmList, recentEvents } from "../panels.js";
 import { href } from "../route.js";
-import { hostState, networkState, networkTable, poolState, replicaState } from "../tables.js";
+import { runningVms } from "../store.js";
+import { harmState, hostState, networkState, networkTable, poolState, replicaState } from "../tables.js";
 import { counted } from "../text.js";
-import { badge, card, heading } from "../widgets.js";
+import { badge, card, heading, vmHref } from "../widgets.js";
 
 const FEW_NETWORKS = 10;
 
-export function overviewPage({ alarms, networks, hosts, pools, cluster }) {
+export function overviewPage({ openAlarms, networks, hosts, pools, cluster, harms }) {
   return [
     heading("Overview", null, networks.length > 0 && changeButton("Create network", "create")),
-    alarmList(alarms) ?? h("p.banner.ok", h("strong", "No alarms."), " All health checks pass."),
     nextStep({ pools, hosts, networks }),
     h(
       "div.tiles",
@@ -24,9 +24,10 @@ export function overviewPage({ alarms, networks, hosts, pools, cluster }) {
         "Pools",
         pools.map((pool) => poolState(pool, hosts)),
       ),
-      vmTile(hosts),
+      vmTile(hosts, [...harms.values()]),
       tile("Controllers", cluster.replicas.map(replicaState)),
     ),
+    alarmList(openAlarms) ?? h("p.banner.ok", h("strong", "No alarms."), " All health checks pass."),
     h("div.columns", networksCard(networks), recentEvents()),
   ];
 }
@@ -39,12 +40,13 @@ function networksCard(networks) {
 
 const tile = (title, states) => countTile(title, states.length, states.length > 0 && summary(states));
 
-/** Only a host that answers has a count. */
-function vmTile(hosts) {
-  const silent = hosts.filter((host) => host.vm_count === undefined).length;
-  const count = hosts.reduce((sum, host) => sum + (host.vm_count ?? 0), 0);
-  const state = silent > 0 && ["unknown", `unknown on ${counted(silent, "host")}`];
-  return countTile("VMs", silent > 0 && silent === hosts.length ? "?" : count, state);
+/** Only a host that answers has a count. The others count with the VMs that were last seen there. */
+function vmTile(hosts, harms) {
+  const silent = new Set(hosts.filter((host) => host.vm_count === undefined).map((host) => host.name));
+  const lastSeen = new Set(runningVms().filter((vm) => silent.has(vm.host)).map(vmHref)).size;
+  const count = hosts.reduce((sum, host) => sum + (host.vm_count ?? 0), lastSeen);
+  const state = harmState(harms) ?? (silent.size > 0 && ["unknown", `unknown on ${counted(silent.size, "host")}`]);
+  return countTile("VMs", count === 0 && silent.size > 0 && silent.size === hosts.length ? "?" : count, state);
 }
 
 function countTile(title, count, state) {

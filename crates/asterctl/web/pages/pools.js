@@ -23,16 +23,15 @@ export function poolPage(status, name) {
   return [
     heading(name, poolState(pool, status.hosts), addHostButton(pool)),
     nextStep(status),
-    alarmsAbout("pool", name),
     h(
-      "div.columns",
+      "div.columns.ordered",
       h(
         "div.stack",
         pool.xapi && xapiCard(pool.xapi),
         card("Hosts", hostTable(status.hosts.filter((host) => poolOf(host.name) === name))),
         card("Networks", networkTable(status.networks.filter((network) => pool.networks.includes(network.name)))),
       ),
-      card("What if it fails?", whatIf(`pool:${name}`)),
+      h("div.stack", alarmsAbout("pool", name), card("What if it fails?", whatIf(`pool:${name}`))),
     ),
   ];
 }

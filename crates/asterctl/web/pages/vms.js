@@ -1,12 +1,12 @@
 // The list of VM interfaces, and one VM.
 
 import { h } from "../dom.js";
-import { eventList } from "../panels.js";
+import { alarmList, eventList } from "../panels.js";
 import { href, route } from "../route.js";
-import { readVmEvents, readVms } from "../store.js";
+import { harmOf, readVmEvents, readVms } from "../store.js";
 import { vmTable } from "../tables.js";
 import { counted, matches, portName, vmName } from "../text.js";
-import { card, facts, heading, hostLink, listed, loaded, note, textFilter } from "../widgets.js";
+import { card, facts, harmedFirst, heading, hostLink, listed, loaded, note, textFilter } from "../widgets.js";
 
 export function vmsPage({ hosts }) {
   const { q } = route().params;
@@ -29,7 +29,7 @@ export function vmsPage({ hosts }) {
 }
 
 /** A VM without an id is identified by its host and port. */
-export function vmPage(_status, host) {
+export function vmPage({ alarms }, host) {
   const { id, pool, port } = route().params;
   return loaded(readVms(), ({ items }) => {
     const isIt = (it) => it.vm === id && (!pool || it.host.startsWith(`${pool}/`));
@@ -39,10 +39,15 @@ export function vmPage(_status, host) {
     const vm = interfaces.find((it) => !it.is_waiting) ?? interfaces[0];
     const inTopology = (it) =>
       h("a", { href: href("networks", it.network, { select: `host:${it.host}` }) }, it.network);
+    const trace = h("a.button", { href: href("trace", "", { from: vm.mac || portName(vm) }) }, "Trace");
+    const harm = harmedFirst(interfaces).map(harmOf).find(Boolean);
+    const ports = new Set(interfaces.map(portName));
+    const namesIt = (alarm) => [...alarm.vms, ...alarm.vms_at_risk].some((it) => ports.has(portName(it)));
     return [
-      heading(vmName(vm), null, h("a.button", { href: href("trace", "", { from: vm.mac || portName(vm) }) }, "Trace")),
+      heading(vmName(vm), harm && [harm.severity, harm.word], trace),
       card("Details", facts({ Id: vm.vm, Host: hostLink(vm.host), Topology: listed(interfaces, inTopology) })),
       card("Interfaces", vmTable(interfaces)),
+      alarmList(alarms.filter(namesIt)),
     ];
   });
 }

@@ -2,8 +2,9 @@
 
 import { h } from "../dom.js";
 import { href, route, withParams } from "../route.js";
+import { harmOf } from "../store.js";
 import { counted, isMesh, poolOf, shorten, term, vlanName, vmName } from "../text.js";
-import { note, vmHref } from "../widgets.js";
+import { harmClasses, harmedFirst, note, vmHref } from "../widgets.js";
 import { coordinates, layout, linkPath } from "./layout.js";
 import { hostMark, legend, linkState, memberState, vlanMark } from "./marks.js";
 
@@ -37,7 +38,7 @@ export function picture(topology, vms, forecast, trace) {
     href: trace ? (params) => href("networks", topology.network, params) : withParams,
     isMesh: isMesh(topology),
     hidesDirectLinks: topology.links.filter((link) => link.is_direct).length > FEW_DIRECT_LINKS,
-    vms: Map.groupBy(vms, (vm) => vm.host),
+    vms: Map.groupBy(trace ? vms : harmedFirst(vms), (vm) => vm.host),
     colors: new Map(topology.stars.map((star, index) => [star.pool, `color${index % COLORS}`])),
     successors: new Set(forecast?.successions.map((succession) => succession.to)),
   };
@@ -226,14 +227,19 @@ function radialLabel(name, angle, vms) {
 
 /** All names if they fit, else the first one and the number of the others. */
 function drawVms(vms, y) {
-  const names = [...new Set(vms.map(vmName))];
+  const byName = Map.groupBy(vms, vmName);
+  const names = [...byName.keys()];
   if (names.length === 0) return null;
   const [all, more] = [names.join(", "), names.length > 1 ? ` +${names.length - 1}` : ""];
-  const text = all.length <= VM_NAMES ? all : shorten(names[0], VM_NAMES - more.length) + more;
+  const label = (name, text) => h("tspan", { class: harmClasses(harmOf(harmedFirst(byName.get(name))[0])) }, text);
+  const text =
+    all.length <= VM_NAMES
+      ? names.map((name, index) => [index > 0 && ", ", label(name, name)])
+      : [label(names[0], shorten(names[0], VM_NAMES - more.length)), more];
   return h(
     "a.vms",
     { href: more ? href("hosts", vms[0].host) : vmHref(vms[0]), tabindex: -1 },
     h("title", `VMs: ${all}`),
-    h("text.caption", { y }, `▪ ${text}`),
+    h("text.caption", { y }, "▪ ", text),
   );
 }

@@ -28,7 +28,7 @@ export function selectionCard(topology, vms) {
       : link && linkDetails(link);
   if (!details) return null;
   return h(
-    "section.card",
+    "section.card.selection",
     { key: select },
     h(
       "div.heading",

@@ -146,14 +146,19 @@ fn kill_center(lab: &mut Lab, browser: &Browser) -> Result<()> {
     browser.expect(".topology .link.trunk.active", "")?;
     lab.wait_for_ping("blue-p1h1", &format!("blue-{}", successor.flat()), PATIENCE)?;
     browser.expect("header .badge", "1 alarm")?;
+    let victim = format!("blue-{}", center.flat());
+    browser.expect("main > .heading .badge.critical", "1 VM cut off")?;
+    browser.expect("[aria-label=VMs] tbody tr:first-child .cut-off", &victim)?;
+    browser.expect(".topology .cut-off", &victim)?;
     browser.prefer_colors("dark")?;
     inspect(browser, "recovered-dark")?;
     browser.prefer_colors("light")?;
 
     activate(browser, "nav a", "Overview")?;
     browser.expect(".alarms li", &format!("Fix: check that {center} is up"))?;
-    browser.expect(".alarms li a", &format!("blue-{}", center.flat()))?;
-    browser.expect(".tiles a", "unknown on 1 host")?;
+    browser.expect(".alarms li a", &victim)?;
+    browser.expect(".tiles a", "1 VM cut off")?;
+    browser.expect("[aria-label=networks] .badge", "1 VM cut off")?;
     browser.expect("[aria-label=networks] td", "<b>shop</b>")?;
     inspect(browser, "alarms")?;
     silence(lab, browser)?;
@@ -174,6 +179,7 @@ fn silence(lab: &Lab, browser: &Browser) -> Result<()> {
     activate(browser, "dialog button", "Preview")?;
     apply(browser, "Silence")?;
     browser.expect(".alarms li", "<b>new board</b>")?;
+    browser.expect("header .badge", "1 alarm, 1 silenced")?;
     inspect(browser, "alarm-silenced")?;
     activate(browser, ".alarms a.button", "End silence")?;
     apply(browser, "End silence")?;

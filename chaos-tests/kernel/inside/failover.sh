@@ -59,7 +59,7 @@ is_calm() {
     asterctl verify >/dev/null 2>&1 || return
     for network in red blue; do
         shown=$(asterctl topology $network && asterctl explain $network) || return
-        [ "$(grep -cE '^pool p.: star-center p./[ac],' <<<"$shown")" = 2 ] || return
+        [ "$(grep -cE '^the star-center of pool p. is p./[ac],' <<<"$shown")" = 2 ] || return
         ! grep -qE 'detour|moving|drain|waits' <<<"$shown" || return
     done
 }

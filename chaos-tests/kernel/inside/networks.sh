@@ -177,7 +177,7 @@ summarise() {
 
 # The star-center of a network's pool-center.
 root_of() {
-    asterctl explain "$1" | sed -n 's/.*; pool-center \(p[0-9]\),.*/\1/p; s/^pool \(p[0-9]\): star-center p[0-9].\([a-z]\),.*/\1 \2/p' |
+    asterctl explain "$1" | sed -n 's/.*; the pool-center is \(p[0-9]\),.*/\1/p; s/^the star-center of pool \(p[0-9]\) is p[0-9].\([a-z]\),.*/\1 \2/p' |
         awk 'NF == 1 { center = $1 } NF == 2 && $1 == center { print $2 }'
 }
 

@@ -86,7 +86,7 @@ no_tunnel_is_left() {
 }
 
 is_pool_center() {
-    asterctl explain "$1" | grep -q "; pool-center $2,"
+    asterctl explain "$1" | grep -q "; the pool-center is $2,"
 }
 
 main

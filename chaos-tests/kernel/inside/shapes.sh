@@ -32,7 +32,7 @@ main() {
 
 # leaf_of HOST HOST: the one of a pool's two hosts that is not its star-center.
 leaf_of() {
-    if [[ $(asterctl explain stars) == *": star-center ${pool[$1]}/$1,"* ]]; then echo "$2"; else echo "$1"; fi
+    if [[ $(asterctl explain stars) == *"star-center of pool ${pool[$1]} is ${pool[$1]}/$1,"* ]]; then echo "$2"; else echo "$1"; fi
 }
 
 slow_down_bfd() {

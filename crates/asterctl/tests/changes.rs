@@ -70,10 +70,10 @@ test!(an_operator_describes_pools_hosts_and_a_network, |setup| {
         blue: vxlan, VNI 1, MTU 1400, dual
         ★ p1/a  10.20.1.1  root of p1 (the first, since [..])
         $ explain p1/a
-        p1/a: able
-        ready, waiting for: nothing
+        p1/a is healthy
+        the leader is connected to it
         no encrypted networks: it reports no active IPsec guard; install IPsec and the guard (`cluster-config/host/README.md`)
-        network blue: root
+        network blue: its role is root
     "#]]);
     let events = setup.ok("events -o json --after 3");
     let added = r#""event":"host_added","fields":{"host":"a","pool":"p1"},"text":"host p1/a added"}"#;

@@ -2,7 +2,7 @@
 
 use asterism_api::{convert, v1};
 use asterism_model::{Host, LeftOut, NetworkState, PrivateNetwork, Uplinks, pool::Standing};
-use asterism_planner::{SessionEvidence, Targets, links::Fabric};
+use asterism_planner::{Phase, SessionEvidence, Targets, links::Fabric};
 
 use super::{Reader, finding, mesh, paths, shared, statement, way_up};
 use crate::{admin::read::bfd, leader::LeadingView, monitoring::live};
@@ -13,18 +13,19 @@ impl Reader {
         let leading = shown.leading.as_ref();
         let mut findings = Vec::new();
         if let Some(leading) = leading {
-            let verdict = self.verdicts(state, leading).of(host.id).to_string();
-            findings.push(statement("verdict", format!("{}: {verdict}", state.host_label(host.id))));
+            let verdicts = self.verdicts(state, leading);
+            let verdict = verdicts.of(host.id);
+            let health = if verdict.is_able() { "healthy".into() } else { verdict.to_string() };
+            findings.push(statement("verdict", format!("{} is {health}", state.host_label(host.id))));
             findings.extend(standing(host).map(|text| statement("standing", text)));
             if let Some(lane) = leading.lane(host.id) {
                 let mut waiting = live::waiting_for(state, lane);
                 if let SessionEvidence::Down { why, .. } = &lane.evidence.session
-                    && verdict.contains(why.as_str())
+                    && health.contains(why.as_str())
                 {
                     waiting = waiting.replace(&format!(": {why}"), "");
                 }
-                let waiting = if waiting.is_empty() { "nothing".to_owned() } else { waiting };
-                findings.push(statement("lane", format!("{}, waiting for: {waiting}", lane.phase)));
+                findings.push(statement("lane", leaders_work(&lane.phase, &waiting)));
             }
         }
         let targets = Targets::of(state);
@@ -61,6 +62,19 @@ impl Reader {
     }
 }
 
+/// What the leader does with the host, and what it waits for.
+fn leaders_work(phase: &Phase, waiting: &str) -> String {
+    let work = match phase {
+        Phase::Disconnected => "the leader has no connection to it",
+        Phase::Unclaimed { .. } | Phase::Claiming { .. } => "the leader is taking control of it",
+        Phase::Blocked { .. } => "it is blocked, so the leader does not change it",
+        Phase::Ready { .. } => "the leader is connected to it",
+        Phase::InFlight { .. } | Phase::Looking { .. } => "the leader is changing it",
+        Phase::BackingOff { .. } => "it has refused a change, which the leader will try again",
+    };
+    if waiting.is_empty() { work.to_owned() } else { format!("{work}; the leader waits for: {waiting}") }
+}
+
 /// The operator's request that keeps the host from having roles, if any.
 fn standing(host: &Host) -> Option<&'static str> {
     match host.standing {
@@ -84,11 +98,13 @@ fn place_in(
     let rank = fabric.as_ref().and_then(|fabric| fabric.rank(host));
     let uplinks = fabric.as_ref().map(|fabric| fabric.uplinks(host)).unwrap_or_default();
     let mut words = vec![match (rank, network.left_out(host)) {
-        (Some(rank), _) => rank.to_string(),
-        (None, Some(LeftOut::NotEncrypting(_))) => "left out: the network is encrypted".to_owned(),
-        (None, Some(why @ LeftOut::NoAddress(_))) => format!("left out: {why}"),
-        (None, None) if mesh::is_mesh(state, network) => "mesh".to_owned(),
-        (None, None) => "not connected: its pool has no star-center".to_owned(),
+        (Some(rank), _) => format!("its role is {rank}"),
+        (None, Some(LeftOut::NotEncrypting(_))) => {
+            "it is left out, since the network is encrypted".to_owned()
+        }
+        (None, Some(why @ LeftOut::NoAddress(_))) => format!("it is left out: {why}"),
+        (None, None) if mesh::is_mesh(state, network) => "it is part of the mesh".to_owned(),
+        (None, None) => "it is not connected, since its pool has no star-center".to_owned(),
     }];
     words.extend(way_up(state, leading, network.id, host.id, &uplinks));
     words.extend(mesh::direct_tunnels(targets.members(), leading, network, host));

@@ -1,6 +1,8 @@
 //! Explains one network: its centers and standbys with their causes, the evidence about previous centers, and
 //! the moves in progress.
 
+use std::time::Duration;
+
 use asterism_api::v1;
 use asterism_model::{
     Cause, Detection, DrainExtent, LeftOut, NetworkState, PrivateNetwork, Resilience, Star, Timestamp,
@@ -64,14 +66,16 @@ impl Reader {
                 "because of an earlier gateway or preference"
             }
         };
-        let vni =
-            topology.map_or_else(|| "no VNI yet".to_owned(), |topology| format!("VNI {}", topology.vni));
+        let vni = topology.map_or_else(
+            || "it has no VNI yet".to_owned(),
+            |topology| format!("its VNI is {}", topology.vni),
+        );
         let text = match topology.and_then(|topology| topology.pool_center.as_ref()) {
-            None => format!("{vni}; no pool-center: no pool has a star-center"),
+            None => format!("{vni}; it has no pool-center, since no pool has a star-center"),
             Some(choice) => {
                 let pool = state.pool_label(choice.holder);
                 format!(
-                    "{vni}; pool-center {pool}, {}",
+                    "{vni}; the pool-center is {pool}, {}",
                     self.election_text(reason(choice.holder, choice.cause, why), choice.since)
                 )
             }
@@ -93,7 +97,7 @@ impl Reader {
         let name = state.pool_label(pool.pool);
         let mut because = Vec::new();
         let text = match pool.star {
-            None => format!("pool {name}: no star-center"),
+            None => format!("pool {name} has no star-center"),
             Some(star) => {
                 let center = &star.center;
                 let evidence = center.evidence.as_ref();
@@ -102,7 +106,10 @@ impl Reader {
                 because.extend(standby_finding(state, network, star));
                 because.extend(move_findings(state, star));
                 let election_text = self.election_text(why(center.cause), center.since);
-                format!("pool {name}: star-center {}, {election_text}", state.host_label(center.holder))
+                format!(
+                    "the star-center of pool {name} is {}, {election_text}",
+                    state.host_label(center.holder)
+                )
             }
         };
         let candidates = pool.candidates.iter().enumerate();
@@ -112,7 +119,10 @@ impl Reader {
 
     fn election_text(&self, why: &str, since: Timestamp) -> String {
         let seconds = self.clock.wall().0.saturating_sub(since.0) / 1000;
-        format!("{why}, for {seconds} s")
+        format!(
+            "{why}; it has had this role for {}",
+            humantime::format_duration(Duration::from_secs(seconds))
+        )
     }
 }
 
@@ -155,7 +165,11 @@ struct Place<'a> {
 impl Place<'_> {
     fn describe(&self, pool: &PoolExplanation<'_>, candidate: &Candidate, position: usize) -> v1::Finding {
         let host = candidate.host;
-        let mut words = vec![candidate.standing.clone()];
+        let label = self.state.host_label(host);
+        let mut words = vec![match candidate.standing.as_str() {
+            "able" => format!("{label} is able to hold a role"),
+            other => format!("{label}: {other}"),
+        }];
         words.extend(candidate.rank.map(|rank| rank.to_string()));
         words.push(role_counts(candidate));
         if candidate.is_preferred {
@@ -169,20 +183,20 @@ impl Place<'_> {
             words.push("one uplink, since its Open vSwitch has no bonds".into());
         }
         words.extend(way_up(self.state, self.leading, self.network.id, host, &candidate.uplinks));
-        statement("candidate", format!("{}: {}", self.state.host_label(host), words.join("; ")))
+        statement("candidate", words.join("; "))
     }
 }
 
 fn standby_finding(state: &NetworkState, network: &PrivateNetwork, star: &Star) -> Option<v1::Finding> {
     let text = match (star.standby, network.resilience) {
         (Some(standby), Resilience::Dual) => {
-            format!("standby {}: takes over without the controller", state.host_label(standby))
+            format!("the standby is {}; it takes over without the controller", state.host_label(standby))
         }
         (Some(standby), Resilience::Single) => {
-            format!("standby {} during the move", state.host_label(standby))
+            format!("the standby is {} during the move", state.host_label(standby))
         }
         (None, Resilience::Dual) => {
-            "no standby: when the center fails, the controller elects another".to_owned()
+            "there is no standby: when the center fails, the controller elects another".to_owned()
         }
         (None, Resilience::Single) => return None,
     };
@@ -238,12 +252,12 @@ fn bfd_finding(state: &NetworkState, explained: &Explanation<'_>) -> v1::Finding
         1 => "but slower on 1 host, to keep its budget".to_owned(),
         hosts => format!("but slower on {hosts} hosts, to keep their budgets"),
     };
-    finding("bfd", format!("{purpose}: BFD every {wanted} ms, {slower}"), slowed)
+    finding("bfd", format!("{purpose}: BFD sends a packet every {wanted} ms, {slower}"), slowed)
 }
 
 fn why(cause: Cause) -> &'static str {
     match cause {
-        Cause::First => "elected as the first one",
+        Cause::First => "chosen in the first election",
         Cause::Preferred => "preferred by the operator",
         Cause::Disabled => "elected because the previous one was drained",
         Cause::Removed => "elected because the previous one was removed",

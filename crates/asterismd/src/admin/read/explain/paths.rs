@@ -60,7 +60,7 @@ fn list(
     (all > 0).then(|| {
         finding(
             "paths",
-            format!("test packets: {measured} of {all} paths measured, {bad} bad"),
+            format!("test packets have measured {measured} of {all} paths, and found {bad} bad"),
             lines.collect(),
         )
     })

@@ -23,8 +23,9 @@ use crate::{
 
 /// Packets per second in one direction. Fewer fill no queue.
 const QUIET_PACKETS: u64 = 500;
-/// A userspace switch without DPDK forwards in its main thread. On a busy machine, this saturates it.
-const SLOW_SWITCH_PACKETS: u64 = 3_000;
+/// A userspace switch without DPDK forwards in its main thread, which a slow core fills with about 20,000
+/// packets. A lower value would excuse a defect: on a fast core, TCP still sends up to 10,000 at 2 % loss.
+const SLOW_SWITCH_PACKETS: u64 = 12_000;
 /// The same for one core of any other switch.
 const FAST_SWITCH_PACKETS: u64 = 300_000;
 /// Rates are averages of five seconds, so a NIC's queue overflows well below its speed.

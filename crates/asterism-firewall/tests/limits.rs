@@ -11,7 +11,7 @@ use crate::{
 };
 
 fn limited(mode: &str) -> (Switch, Policy) {
-    let limits = json!({ "max_broadcasts": 20, "max_macs": 3, "exempt": ["vm:near"] });
+    let limits = json!({ "max_broadcasts": 20, "max_macs": "3", "exempt": ["vm:near"] });
     let policy = policy(json!({ "mode": mode, "default": "allow", "limits": limits }));
     let mut switch = Switch::with(&policy);
     switch.command(&["time/stop"]);

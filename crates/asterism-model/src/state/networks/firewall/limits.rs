@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Selector;
+use crate::state::requests::scalars;
 
 /// What each VM's port may send. A port that uses the MAC address of another VM is also blocked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -13,8 +14,10 @@ use super::Selector;
 #[schemars(rename = "FirewallLimits")]
 pub struct Limits {
     /// Broadcasts and multicasts in a second. The excess is dropped.
+    #[serde(deserialize_with = "scalars::required")]
     pub max_broadcasts: u32,
     /// Unknown source addresses within 10 s. One more blocks the port for 10 s.
+    #[serde(deserialize_with = "scalars::required")]
     pub max_macs: u32,
     /// VMs without limits.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]

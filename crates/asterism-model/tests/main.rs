@@ -5,6 +5,7 @@
 mod apply;
 mod laws;
 mod layers;
+mod manual;
 mod purity;
 mod release;
 mod stored;

@@ -27,13 +27,13 @@ fn external_vms_get_dhcp_dns_and_nat_before_and_after_the_first_routers_host_fai
     }
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
-        let id = lab.create_network("blue", &[1], &["--mtu", "1450", "--wait", "verified"])?;
+        let id = lab.create_network("blue", &[1], &["--tunnels", "shared", "--wait", "verified"])?;
         for (name, host) in [("router1", 1), ("router2", 2), ("web", 3)] {
             let cidr = Cidr::new([192, 168, 7, host + 1].into(), 24);
             lab.add_vm(VmSpec {
                 name: name.into(),
                 cidr,
-                mtu: 1450,
+                mtu: 1446,
                 ..stage::vm("blue", id, HostName::new(1, host))
             })?;
         }
@@ -76,7 +76,7 @@ fn check_dhcp(lab: &Lab, vm: &Netns) -> Result<()> {
     let script = write(lab, vm, "lease.sh", LEASE_SCRIPT);
     fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).expect("the file is ours");
     let request = format!("busybox udhcpc -i eth0 -f -q -n -t 8 -T 1 -x hostname:web -s {script}");
-    wait_for(vm, &request, "MTU 1450, router 192.168.7.1, DNS 192.168.7.1")?;
+    wait_for(vm, &request, "MTU 1446, router 192.168.7.1, DNS 192.168.7.1")?;
     wait_for(
         vm,
         "busybox nslookup -timeout=1 -type=a web.blue.internal 192.168.7.1",
@@ -85,7 +85,7 @@ fn check_dhcp(lab: &Lab, vm: &Netns) -> Result<()> {
 }
 
 fn check_router(vm: &Netns) -> Result<()> {
-    wait_for(vm, &format!("ping -n -c 1 -W 1 -M do -s 1422 {SERVER}"), " 1 received")?;
+    wait_for(vm, &format!("ping -n -c 1 -W 1 -M do -s 1418 {SERVER}"), " 1 received")?;
     wait_for(vm, "busybox nslookup -timeout=1 -type=a www.example.org 192.168.7.1", "203.0.113.80")
 }
 

@@ -75,16 +75,20 @@ asterismd_files() {
     install -D -m 0644 cluster-config/asterismd.service "$root/usr/lib/systemd/system/asterismd.service"
     install -D -m 0644 $packaging/sysusers.conf "$root/usr/lib/sysusers.d/asterismd.conf"
     install -D -m 0644 $packaging/default "$root/etc/default/asterismd"
-    install -d "$doc/examples/monitoring" "$doc/examples/host"
+    install -d "$doc/examples/monitoring" "$doc/examples/host" "$doc/internals"
     install -m 0644 cluster-config/*.toml cluster-config/firewall.nft "$doc/examples/"
     install -m 0644 cluster-config/monitoring/* "$doc/examples/monitoring/"
     install -m 0644 cluster-config/host/* "$doc/examples/host/"
-    install -m 0644 docs/*.{json,svg} docs/*/*.png "$doc/"
+    install -m 0644 docs/*.{json,svg} docs/*/*.png docs/start/*.svg "$doc/"
     # Messages name a page without its folder. So all pages go into one directory, and their links lose the folders.
     for page in cluster-config/README.md docs/{ARCHITECTURE,CONTRIBUTING}.md \
         docs/{start,tasks,troubleshooting,reference}/*.md; do
         sed -E -e 's,\]\((\.\./)?(docs/)?(start|tasks|troubleshooting|reference)/,](,g' \
-            -e 's,\]\(\.\./(ARCHITECTURE|CONTRIBUTING|openapi),](\1,g' "$page" >"$doc/${page##*/}"
+            -e 's,\]\(\.\./(ARCHITECTURE|CONTRIBUTING|openapi|internals),](\1,g' "$page" >"$doc/${page##*/}"
+    done
+    # Some internals have the name of another page, so they keep their folder.
+    for page in docs/internals/*.md; do
+        sed -E 's,\]\(\.\./(start|tasks|troubleshooting|reference)/,](../,g' "$page" >"$doc/${page#docs/}"
     done
 }
 

@@ -1,4 +1,4 @@
-//! The tables, priorities and registers. `docs/reference/FIREWALL-TABLES.md` follows a packet through them.
+//! The tables, priorities and registers. `docs/internals/FIREWALL-TABLES.md` follows a packet through them.
 //!
 //! A table calls others like functions; one without a matching flow does nothing. [`TRACKED`], [`HITS`],
 //! [`CONNECTIONS`], [`REFUSALS`], [`SUSPECTS`] and [`PASSED`] keep their numbers, so that packets and counts

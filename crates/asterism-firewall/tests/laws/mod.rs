@@ -1,4 +1,4 @@
-//! The laws of `docs/reference/FIREWALL-TABLES.md`, over random histories on a real switch. No history
+//! The laws of `docs/internals/FIREWALL-TABLES.md`, over random histories on a real switch. No history
 //! empties the connection table.
 
 mod audit;

@@ -1,5 +1,6 @@
 //! Faults overlap in a run, so each gap in the traffic has a limit of its own. This module derives it from
-//! the table "How long traffic pauses" of docs/reference/FAILURES.md. Pure, except for [`collect`].
+//! the table "How long traffic pauses" of docs/internals/FAILURE-LIMITS.md. Pure, except for
+//! [`collect`].
 //!
 //! The faults that are active when a gap begins set its limit. A later fault extends the limit only if it
 //! begins before the limit has passed. Faults of controllers excuse no gap: they only delay a repair that

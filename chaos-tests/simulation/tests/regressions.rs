@@ -84,11 +84,13 @@ fn a_restored_network_does_not_get_the_vni_of_its_former_trunk() {
     assert_kept_after(453, &["tunnels: Some(Shared)", "UpdateNetwork", "DeleteNetwork", "RestoreNetwork"]);
 }
 
-/// While a site is cut, a VM starts and stops there. It then starts at another site, and stays idle.
+/// A VM starts and stops on a host whose connection stalls. It then starts elsewhere, and stays idle.
 #[test]
 fn a_port_that_no_picture_showed_needs_no_flush() {
-    let cause = ["vm82 of n1 gets a port on p2/h4", "vm82 loses its port", "vm82 of n1 gets a port on p3/h2"];
-    assert_kept_after(1799087587380906, &cause);
+    let faults = Some(vec![FaultKind::SiteCut, FaultKind::Freeze]);
+    let report = run(2140, &Options { faults, ..Options::default() });
+    assert_kept(&report);
+    assert!(report.tally.counts.contains_key("addresses excused: no picture showed the VM's port"));
 }
 
 /// A move to the preferred host begins just after its site is cut off, and is given up.

@@ -80,7 +80,12 @@ impl Measuring {
                 Arc::make_mut(&mut self.table).note_slowed(host.id, now);
             }
         }
-        self.schedule(now + timing::SURVEY_DELAY);
+        // A wait for `verified` needs the survey. A change such as a firewall rule moves no tunnel, so no
+        // writes of a failover must come first.
+        let has_same_tunnels = before.topologies() == state.topologies() && before.hosts() == state.hosts();
+        let hosts = u32::try_from(state.hosts().len()).unwrap_or(u32::MAX);
+        let delay = if has_same_tunnels { timing::PLAN_DELAY_PER_HOST * hosts } else { timing::SURVEY_DELAY };
+        self.schedule(now + delay.min(timing::SURVEY_DELAY));
     }
 
     /// Follows a host's bridge for test packets, and asks again for missing results when a tunnel comes up. A

@@ -122,7 +122,8 @@ pub const COUNTING: Duration = ms(600);
 pub const EARLY_COUNTING: Duration = ms(150);
 /// How long a switch with hardware offload may take to count: `offloaded-stats-delay`, and [`COUNTING`].
 pub const LATE_COUNTING: Duration = ms(2600);
-/// How long changes are collected before the paths are listed again. The writes of a failover come first.
+/// How long changes of tunnels are collected before the paths are listed again. The writes of a failover come
+/// first.
 pub const SURVEY_DELAY: Duration = ms(50);
 /// How long changes and moves wait for a new bridge to call the leader.
 pub const BRIDGE_CALL: Duration = secs(3);

@@ -6,7 +6,7 @@
 //! 1. No two running interfaces hold one address, or a duplicate names both. Outside of the range, that takes
 //!    five minutes, since such an address may be a virtual one that has moved.
 //! 2. An interface keeps its address, unless an operator changes the subnet, the cluster loses changes, or
-//!    the interface has been away for a day.
+//!    the interface has gone and no leader has seen it for a day.
 //! 3. Once all guests have asked a leader again, each holds its assigned address.
 
 use std::{collections::BTreeSet, net::Ipv4Addr, sync::Arc, time::Duration};
@@ -131,7 +131,10 @@ impl Run {
             32 => self.operate(["firewall n mode=audit", "firewall n remove"][vm % 2]),
             33 => {
                 self.pass(DAY);
-                self.guests.iter_mut().filter(|it| it.host.is_none()).for_each(|it| it.promised = None);
+                let members = self.network().member_record().unwrap().members.clone();
+                let is_back_unseen = |it: &Guest| self.leader.is_none() && !members.contains_key(&it.mac);
+                let away = self.guests.iter_mut().filter(|it| it.host.is_none() || is_back_unseen(it));
+                away.for_each(|it| it.promised = None);
             }
             _ => self.pass(Duration::from_secs(40)),
         }

@@ -97,7 +97,8 @@ pub(crate) fn mtu_mismatch(network: &PrivateNetwork, vlan: &Vlan) -> Option<[Str
             "network {name}: its MTU is {own}, and that of its VLAN {mtu}: larger packets from {source} are lost"
         ),
         format!(
-            "give the machines on the VLAN MTU {own}, or {step} and run `asterctl network update {name} --mtu {mtu}`"
+            "{step} and run `asterctl network update {name} --mtu {mtu}`; giving the VLAN's machines MTU {own} \
+             works too, but Asterism can't see that"
         ),
     ])
 }

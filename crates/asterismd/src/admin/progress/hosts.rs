@@ -38,7 +38,7 @@ impl Moment<'_> {
                 && !awaited.any(|network| is_served_by_pool(state, leading, lane.host, Some(*network)));
             let fault = match self.unlinked(touched, lane) {
                 Some(network) => Some(format!("network {network} is not connected to its shared tunnels")),
-                None => down.contains(&lane.host).then(|| "BFD is not up on all of its tunnels".to_owned()),
+                None => down.contains(&lane.host).then(|| "not all of its tunnels are up".to_owned()),
             };
             let (stage, detail) = match (is_written, fault) {
                 (false, _) => (v1::Stage::Committed, live::waiting_for(state, lane)),

@@ -6,6 +6,8 @@ use std::{
     time::Duration,
 };
 
+use asterism_model::ETHERNET_MTU;
+
 use crate::{
     address::{HOSTS_MAX, HostName, POOLS_MAX},
     controller::{Controller, HostSessions},
@@ -34,6 +36,7 @@ pub struct LabBuilder {
     hosts: u8,
     controllers: u8,
     tls: bool,
+    transport_mtu: u16,
     ovsdb_timeout: Option<Duration>,
     settings: String,
     are_controllers_stopped: bool,
@@ -49,6 +52,7 @@ impl Default for LabBuilder {
             hosts: 2,
             controllers: 0,
             tls: false,
+            transport_mtu: ETHERNET_MTU,
             ovsdb_timeout: None,
             settings: String::new(),
             are_controllers_stopped: false,
@@ -94,6 +98,13 @@ impl LabBuilder {
         self
     }
 
+    /// The IP MTU of the network that carries the tunnels. Simulated XAPI pools report 1500 all the same.
+    #[must_use]
+    pub fn transport_mtu(mut self, mtu: u16) -> Self {
+        self.transport_mtu = mtu;
+        self
+    }
+
     /// Starts the controllers with this program instead of the current build.
     #[must_use]
     pub fn asterismd(mut self, program: PathBuf) -> Self {
@@ -130,7 +141,7 @@ impl LabBuilder {
         sandbox::require()?;
         self.check_sizes()?;
         let pki = self.dir.join("pki");
-        let fabric = Fabric::build()?;
+        let fabric = Fabric::build(self.transport_mtu)?;
         let authority = Authority::create(&pki, "asterism laboratory", Keys::Ecdsa)?;
         let needs_tls = self.tls || self.xapi_pools > 0;
         let listen = Listening {

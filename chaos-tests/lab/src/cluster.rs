@@ -18,6 +18,7 @@ use crate::{
     builder::LabBuilder,
     controller::Controller,
     error::{LabError, Result},
+    fabric::Underlay,
     files,
     host::TRANSPORT_BRIDGE,
     lab::Lab,
@@ -27,8 +28,6 @@ use crate::{
 
 /// Name of the hosts' transport, as in `--pool p1:storage`.
 pub const TRANSPORT: &str = "storage";
-/// IP MTU of the fabric.
-const UNDERLAY_MTU: u32 = 1500;
 /// Time for new replicas to start listening, with a margin for a busy machine.
 const READY: Duration = Duration::from_secs(30);
 
@@ -140,7 +139,8 @@ impl Lab {
     /// # Errors
     /// When the controllers refuse.
     pub fn register_host_at(&self, name: HostName, remote: &str) -> Result<()> {
-        let transport = format!("{TRANSPORT}={},mtu={UNDERLAY_MTU}", name.transport());
+        let mtu = self.fabric.mtu(Underlay::Transport);
+        let transport = format!("{TRANSPORT}={},mtu={mtu}", name.transport());
         let words = ["host", "add", &name.to_string(), "--ovsdb", remote, "--transport", &transport];
         self.asterctl_ok(&[words.as_slice(), &["--datapath", "netdev", "--wait", "committed"]].concat())
             .map(drop)

@@ -6,6 +6,8 @@
 
 use std::{collections::BTreeSet, fmt, net::Ipv4Addr, time::Duration};
 
+use asterism_model::ETHERNET_MTU;
+
 use crate::{
     address::{PREFIX, mac_of},
     error::Result,
@@ -129,19 +131,25 @@ impl Loss {
 #[derive(Debug)]
 pub struct Fabric {
     netns: Netns,
+    transport_mtu: u16,
     losses: BTreeSet<Loss>,
 }
 
 impl Fabric {
     /// # Errors
     /// When the namespace or the bridges cannot be created.
-    pub fn build() -> Result<Self> {
+    pub fn build(transport_mtu: u16) -> Result<Self> {
         let netns = Netns::create("fabric")?;
         let lines: String = [Underlay::Transport, Underlay::Management, Underlay::Vlan]
             .map(|underlay| add_bridge(underlay.bridge()))
             .concat();
         netns.ip("creating the underlay bridges", lines)?;
-        Ok(Self { netns, losses: BTreeSet::new() })
+        Ok(Self { netns, transport_mtu, losses: BTreeSet::new() })
+    }
+
+    /// The IP MTU of an underlay.
+    pub fn mtu(&self, underlay: Underlay) -> u16 {
+        if underlay == Underlay::Transport { self.transport_mtu } else { ETHERNET_MTU }
     }
 
     pub fn netns(&self) -> &Netns {
@@ -153,9 +161,9 @@ impl Fabric {
     /// # Errors
     /// When `ip` fails.
     pub fn plug(&self, node: &Netns, underlay: Underlay, interface: &str, address: Ipv4Addr) -> Result<()> {
-        let (port, mac) = (port(node.name(), underlay), mac_of(address));
+        let (port, mac, mtu) = (port(node.name(), underlay), mac_of(address), self.mtu(underlay));
         let lines = format!(
-            "link add {port} type veth peer name {interface} address {mac} netns {}\n\
+            "link add {port} mtu {mtu} type veth peer name {interface} mtu {mtu} address {mac} netns {}\n\
              link set {port} master {} up\n",
             node.name(),
             underlay.bridge(),
@@ -196,7 +204,7 @@ impl Fabric {
     /// # Errors
     /// When no thread can be started.
     pub fn flap(&self, node: String, underlay: Underlay, down: Duration, up: Duration) -> Result<Worker> {
-        let fabric = Self { netns: self.netns.clone(), losses: BTreeSet::new() };
+        let fabric = Self { netns: self.netns.clone(), losses: BTreeSet::new(), ..*self };
         Worker::start("flapping cable", move |ending| {
             while !ending.is_requested() {
                 for (state, time) in [("down", down), ("up", up)] {

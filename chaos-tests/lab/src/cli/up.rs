@@ -8,6 +8,9 @@ use clap::Args;
 
 use super::{Size, server::Server, wire};
 
+/// Leaves room for the headers of any tunnel around a packet of 1500 bytes.
+const TRANSPORT_MTU_WITH_VLAN: u16 = 1600;
+
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   asterism-lab up                                     3 controllers, 3 pools of 3 hosts
@@ -20,7 +23,8 @@ pub(crate) struct Up {
     #[arg(long)]
     bare: bool,
 
-    /// Give the hosts of p1 VLAN 120, with the machine `office` at 192.168.7.254, to try a gateway
+    /// Give the hosts of p1 VLAN 120, with the machine `office` at 192.168.7.254, to try a gateway. The
+    /// transport gets the MTU 1600, so that networks can have the VLAN's 1500
     #[arg(long)]
     vlan: bool,
 }
@@ -30,7 +34,11 @@ impl Up {
         let inside = sandbox::enter_with(|| wire::bind(name).map(Some))?;
         let listener = inside.control.context("the control socket was not passed to the sandbox")?;
         let start = Instant::now();
-        let mut lab = self.size.builder(0).build()?;
+        let mut builder = self.size.builder(0);
+        if self.vlan {
+            builder = builder.transport_mtu(TRANSPORT_MTU_WITH_VLAN);
+        }
+        let mut lab = builder.build()?;
         if self.vlan {
             let gateway = lab.add_vlan(1, OFFICE, Cidr::new([192, 168, 7, 254].into(), 24))?;
             eprintln!("A network reaches the machine `{OFFICE}` with `--gateway {gateway}`.");

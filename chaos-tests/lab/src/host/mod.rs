@@ -118,6 +118,11 @@ impl Host {
         };
         host.install()?;
         host.start()?;
+        // The switch does not always raise the MTU of a bridge to that of its NIC.
+        let mtu = fabric.mtu(Underlay::Transport);
+        if mtu > asterism_model::ETHERNET_MTU {
+            host.vsctl().run(&format!("set Interface {TRANSPORT_BRIDGE} mtu_request={mtu}"))?;
+        }
         Ok(host)
     }
 

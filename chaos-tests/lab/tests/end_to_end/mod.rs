@@ -24,6 +24,7 @@ mod inventory;
 mod joined;
 mod leftovers;
 mod losses;
+mod manual;
 mod members;
 mod mesh;
 mod migrations;

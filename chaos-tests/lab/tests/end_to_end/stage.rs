@@ -2,6 +2,7 @@
 //! probes.
 
 use std::collections::BTreeMap;
+use std::process::Child;
 use std::time::Duration;
 
 use asterism_lab::probe::{Flow, Mark, OUTAGE, Probe, ProbePlan};
@@ -21,6 +22,15 @@ pub(crate) const CALM: Duration = Duration::from_secs(1);
 pub(crate) const TICK: Duration = Duration::from_millis(10);
 /// Longest pause in a planned move for a VM that only answers, and so may have to wait for a flush.
 pub(crate) const SILENT_MOVE_GAP: Duration = Duration::from_millis(500);
+
+/// A process that ends with this value.
+pub(crate) struct Running(pub Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        drop((self.0.kill(), self.0.wait()));
+    }
+}
 
 /// Whether these programs are installed; if not, the test can't run.
 pub(crate) fn are_installed(programs: &[&str]) -> bool {

@@ -1,23 +1,16 @@
 //! Runs the commands of the tutorial. Each must print the lines below it, where `...` stands for any text.
+//! It must print no other warning.
 
 use std::{
     io::{BufRead as _, BufReader},
-    process::{self, Child, Command, Stdio},
+    process::{self, Command, Stdio},
 };
 
 use asterism_lab::{sandbox, wait};
 
-use super::stage::{PATIENCE, programs_are_built};
+use super::stage::{PATIENCE, Running, programs_are_built};
 
 const TUTORIAL: &str = include_str!("../../../../docs/start/TUTORIAL.md");
-
-struct Running(Child);
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        drop((self.0.kill(), self.0.wait()));
-    }
-}
 
 #[test]
 fn the_tutorial_works_as_written() {
@@ -40,8 +33,12 @@ fn the_tutorial_works_as_written() {
         wait::until(format!("{command:?} prints {expected:?}"), PATIENCE, || {
             let output = command.output().unwrap();
             let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-            let is_expected =
-                output.status.success() != must_fail && expected.iter().all(|part| text.contains(part));
+            let is_shown = |line: &str| {
+                expected.iter().any(|part| part.starts_with("warning: ") && line.starts_with(part))
+            };
+            let is_expected = output.status.success() != must_fail
+                && expected.iter().all(|part| text.contains(part))
+                && text.lines().filter(|line| line.starts_with("warning: ")).all(is_shown);
             if is_expected { Ok(()) } else { Err(text) }
         })
         .unwrap();

@@ -2,26 +2,17 @@
 
 use std::io::{self, Write as _};
 use std::net::Ipv4Addr;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::thread;
 
 use asterism_lab::{HostName, Lab, Result, Tool, wait};
 
 use super::SUBNET;
-use crate::end_to_end::stage::{self, PATIENCE, end_to_end};
+use crate::end_to_end::stage::{self, PATIENCE, Running, end_to_end};
 
 const CLIENTS: [&str; 4] = ["dhclient", "udhcpc", "dhcpcd", "networkd"];
 const GUEST: &str = include_str!("guest.sh");
 const BYTES: usize = 10_000_000;
-
-/// A running client, which ends with this value.
-struct Client(Child);
-
-impl Drop for Client {
-    fn drop(&mut self) {
-        drop((self.0.kill(), self.0.wait()));
-    }
-}
 
 #[test]
 fn external_real_clients_get_address_and_mtu_and_move_10_mb_across_pools() {
@@ -44,12 +35,12 @@ fn external_real_clients_get_address_and_mtu_and_move_10_mb_across_pools() {
     });
 }
 
-fn start(lab: &Lab, client: &str) -> Result<Client> {
+fn start(lab: &Lab, client: &str) -> Result<Running> {
     let netns = lab.netns(client)?;
     let mut command = Command::new("unshare");
     command.args("--mount --uts --ipc --pid --fork --kill-child --mount-proc sh -ec".split(' '));
     command.args([GUEST, "guest", client]).stdin(Stdio::null());
-    Ok(Client(netns.enter(|| command.spawn()).and_then(|it| it).expect("unshare starts")))
+    Ok(Running(netns.enter(|| command.spawn()).and_then(|it| it).expect("unshare starts")))
 }
 
 /// Waits until the guest has the address that `vm list` shows, the router and the MTU.

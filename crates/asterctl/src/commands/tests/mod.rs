@@ -3,6 +3,8 @@
 // Any unexpected command fails the test.
 #![allow(clippy::wildcard_enum_match_arm)]
 
+mod manual;
+
 use asterism_api::{
     convert::{operation_from_request, operation_to_proto},
     v1::{WriteRequest, explain_request::Subject, write_request::Operation as Message},

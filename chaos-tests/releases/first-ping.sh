@@ -13,35 +13,41 @@ cd "$(dirname "$0")/../.."
 source chaos-tests/releases/containers.sh
 
 declare -A address=([c1]=10.0.0.1 [c2]=10.0.0.2 [c3]=10.0.0.3 [you]=10.0.0.9 [a]=10.10.1.1 [b]=10.10.1.2
-    [site]=10.0.0.8) supervisor=()
+    [c]=10.10.1.3 [site]=10.0.0.8) supervisor=()
+hosts=(a b c)
 # The prefix of this run's network namespaces.
 net=first-ping-$$
 
 main() {
-    local name
+    local name findings
     prepare_containers
     trap 'tear_down; clean_up' EXIT
     create_system "${1:-bookworm}"
     ip netns add $net
-    ip -n $net link add lan up type bridge
+    for name in lan storage office; do ip -n $net link add $name up type bridge; done
     for name in "${!address[@]}"; do create_machine "$name"; done
-    ip -n $net-a link add storage up type veth peer storage netns $net-b
+    for name in "${hosts[@]}"; do connect "$name" storage 1600; done
+    create_vm web a 01
+    create_vm db c 02
     for name in c1 c2 c3; do on $name 'dpkg --install /srv/*.deb' >/dev/null; done
     on you 'dpkg --install /srv/asterctl*.deb' >/dev/null
-    for name in a b site; do on $name 'systemctl unmask --quiet ovsdb-server && systemctl start openvswitch-switch'; done
-    for name in a b; do plug_transport $name; done
+    for name in "${hosts[@]}" site; do
+        on "$name" 'systemctl unmask --quiet ovsdb-server && systemctl start openvswitch-switch'
+    done
+    for name in "${hosts[@]}"; do plug_transport "$name"; done
     plug_vlan
     follow_readme
     check_traffic
-    on you 'asterctl check quorum-critical certs hosts'
+    findings=$(on you 'asterctl doctor') || true
+    [ "$findings" = 'nothing is wrong' ] || fail "doctor says: $findings"
 
-    echo "== host b boots with an empty OVSDB"
-    halt b
-    rm "$scratch/b/var/lib/openvswitch/conf.db"
-    boot b
+    echo "== host c boots with an empty OVSDB"
+    halt c
+    rm "$scratch/c/var/lib/openvswitch/conf.db"
+    boot c
     # The boot has waited for the bridge.
-    on b 'ovs-vsctl add-port ast1 vm0 -- set Interface vm0 external_ids:attached-mac=\"52:54:00:00:00:02\"'
-    plug_transport b
+    on c 'ovs-vsctl add-port ast1 vm0 -- set Interface vm0 external_ids:attached-mac=\"52:54:00:00:00:02\"'
+    plug_transport c
     on db 'ping -c 1 -w 60 192.168.7.254'
     echo "== passed in $SECONDS s"
 }
@@ -63,28 +69,35 @@ create_machine() {
     ip netns add "$net-$1"
     ip -n $net link add "to-$1" up master lan type veth peer eth0 netns "$net-$1"
     ip -n "$net-$1" -batch - <<<"link set lo up"$'\n'"link set eth0 up"$'\n'"address add ${address[$1]}/8 dev eth0"
-    if [[ $1 = [ab] ]]; then
-        ip netns add "$net-vm-$1"
-        ip -n "$net-$1" link add vm0 up mtu 1446 type veth \
-            peer eth0 address "52:54:00:00:00:0${address[$1]##*.}" netns "$net-vm-$1"
-        ip -n "$net-vm-$1" link set eth0 up
-        # The userspace datapath does not complete checksums.
-        ip netns exec "$net-vm-$1" ethtool --offload eth0 tx off >/dev/null
-    fi
     boot "$1"
+}
+
+# connect SYSTEM NETWORK MTU: gives the system a NIC that is named after the physical network.
+connect() {
+    ip -n $net link add "$2-$1" up mtu "$3" master "$2" type veth peer "$2" mtu "$3" netns "$net-$1"
+}
+
+# create_vm NAME HOST LAST_BYTE_OF_MAC
+create_vm() {
+    ip netns add "$net-$1"
+    ip -n "$net-$2" link add vm0 up type veth peer eth0 address "52:54:00:00:00:$3" netns "$net-$1"
+    ip -n "$net-$1" link set eth0 up
+    # The userspace datapath does not complete checksums.
+    ip netns exec "$net-$1" ethtool --offload eth0 tx off >/dev/null
 }
 
 # The userspace datapath needs the address for tunnels on a bridge.
 plug_transport() {
     on "$1" "ovs-vsctl add-br phy -- set Bridge phy datapath_type=netdev -- add-port phy storage
+        ovs-vsctl set Interface phy mtu_request=1600
         ip link set storage up arp off && ip link set phy up && ip address replace 10.20.1.${address[$1]##*.}/24 dev phy"
 }
 
-# Host a has a NIC to a switch of the site, which itself has an address in VLAN 120.
+# The hosts of p1 have a NIC to a switch of the site, which itself has an address in VLAN 120.
 plug_vlan() {
     local name
-    ip -n $net-a link add office up type veth peer office netns $net-site
-    for name in a site; do
+    for name in a b site; do
+        connect $name office 1500
         on $name 'ip link set office up arp off
             ovs-vsctl add-br br1 -- set Bridge br1 datapath_type=netdev -- add-port br1 office'
     done
@@ -92,7 +105,7 @@ plug_vlan() {
 }
 
 follow_readme() {
-    local prompt command count=0 dhcp="udhcpc --foreground --quit --now --retries 10 --interface eth0"
+    local prompt command count=0
     while read -r prompt command; do
         echo "$prompt $command"
         case $command in
@@ -100,24 +113,47 @@ follow_readme() {
             *:...) command=$(grep ' join ' "$scratch/output" | sed -n "${count}p" | grep -F "${command%...}") ;;
             "asterctl host add "*) command+=" --datapath netdev" ;;
             # The guests boot.
-            "ping "*) on web "$dhcp" && on db "$dhcp" ;;
+            "ping "*) start_dhcp web && start_dhcp db ;;
             # Without a terminal, nobody can confirm.
             *" --gateway "* | *" --mode enforce "*) command+=" --yes" ;;
         esac
-        on "${prompt%?}" "$command" | tee --append "$scratch/output"
+        on "${prompt%?}" "$command" 2>&1 | tee --append "$scratch/output"
         count=$((count + 1))
     done < <(grep -E '^[a-z0-9]+[#$] ' README.md | sed 's/  *# .*//')
     grep -q '3 received' "$scratch/output" || fail "README's commands lead to no ping"
     echo "== $count commands"
 }
 
+# A VM sees the files of this machine, so udhcpc's own script would overwrite /etc/resolv.conf.
+start_dhcp() {
+    cat >"$scratch/lease.sh" <<'END'
+#!/bin/sh -e
+[ "$1" = bound ] || exit 0
+ip link set eth0 mtu "$mtu"
+ip address add "$ip/$mask" dev eth0
+END
+    chmod +x "$scratch/lease.sh"
+    on "$1" "udhcpc --foreground --quit --now --retries 10 --interface eth0 -O mtu --script $scratch/lease.sh"
+}
+
 check_traffic() {
     on db 'ping -c 1 -w 5 192.168.7.254' >/dev/null || fail "db does not reach the VLAN"
     ! answers site 192.168.7.2/5432 || fail "the VLAN passes the firewall"
-    answers web 192.168.7.2/5432 || fail "the rule does not let web reach db"
+    moves_file || fail "the rule does not let web send a large file to db"
     ! answers web 192.168.7.2/22 || fail "web reaches another port of db"
     ! answers db "$(on web 'ip -4 -brief address show eth0' | grep -o '192[^/]*')/5432" || fail "db reaches web"
     echo "== the gateway works, and the firewall passes only what its rules allow"
+}
+
+# Sends 10 MB from web to the port of db that README's rule allows.
+moves_file() {
+    local receive='import socket, shutil, sys
+shutil.copyfileobj(socket.create_server(("", 5432)).accept()[0].makefile("rb"), sys.stdout.buffer)'
+    head --bytes 10M /dev/urandom >"$scratch/sent"
+    ip netns exec "$net-db" timeout 60 python3 -c "$receive" >"$scratch/received" &
+    # shellcheck disable=SC2016
+    on db 'for _ in {1..100}; do [ -z "$(ss -Hlt sport 5432)" ] || break; sleep 0.1; done'
+    on web "timeout 60 cat $scratch/sent >/dev/tcp/192.168.7.2/5432" && wait $! && cmp "$scratch"/{sent,received}
 }
 
 # answers SYSTEM ADDRESS/PORT: nothing listens there, so the answer is a reset.
@@ -129,8 +165,7 @@ answers() {
 on() {
     local enter
     case $1 in
-        web) enter=(ip netns exec "$net-vm-a") ;;
-        db) enter=(ip netns exec "$net-vm-b") ;;
+        web | db) enter=(ip netns exec "$net-$1") ;;
         *) enter=(nsenter --all --target "$(init_of "$1")") ;;
     esac
     "${enter[@]}" env -i HOME=/root PATH=/usr/sbin:/usr/bin bash -eo pipefail -c "$2" </dev/null

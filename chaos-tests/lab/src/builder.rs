@@ -141,7 +141,7 @@ impl LabBuilder {
         sandbox::require()?;
         self.check_sizes()?;
         let pki = self.dir.join("pki");
-        let fabric = Fabric::build(self.transport_mtu)?;
+        let fabric = Fabric::build()?.with_transport_mtu(self.transport_mtu);
         let authority = Authority::create(&pki, "asterism laboratory", Keys::Ecdsa)?;
         let needs_tls = self.tls || self.xapi_pools > 0;
         let listen = Listening {

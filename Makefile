@@ -126,7 +126,7 @@ e2e-kernel: build ## test plain and encrypted networks, gateways, firewalls and 
 	chaos-tests/kernel/run.sh shared $(or $(IKE),strongswan)
 	chaos-tests/kernel/run.sh options $(or $(IKE),strongswan)
 
-bench: setup ## measure, and write docs/reference/BENCHMARKS.md (hours); ONLY="planner vms cost waits failures moves xcp-ng migrations kernel-failover scale networks kernel pools mesh gateway web firewall dhcp paths fleet sites shared" selects
+bench: setup ## measure everything (hours); ONLY=overview gives the figures of BENCHMARKS, and docs/internals/MEASURING.md lists the other sections
 	.ci/bench.sh $(ONLY)
 
 cost: setup ## compare three asterismd with three etcd: writes, reads, failover, memory (two minutes)

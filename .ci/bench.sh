@@ -1,10 +1,13 @@
 #!/usr/bin/env bash
-# Runs benchmarks, prints their tables, and updates those in docs/reference/BENCHMARKS.md: .ci/bench.sh [SECTION...]
+# Runs benchmarks, prints their tables, and keeps them in target/bench: .ci/bench.sh [SECTION...]
+#
+# docs/internals/MEASURING.md explains the sections. `overview` selects those of docs/reference/BENCHMARKS.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-sections=(planner vms cost waits failures moves xcp-ng migrations kernel-failover scale networks kernel pools mesh gateway
-    web firewall dhcp paths fleet sites-controllers sites-pools shared-{100,250,sets,traffic,addresses,storms,conversions,kernel})
+overview=(failover kernel-failover throughput shared-100 firewall elections large-fleet)
+sections=("${overview[@]}" planner vms cost waits failures moves xcp-ng migrations scale networks kernel pools mesh gateway
+    web dhcp paths fleet sites-controllers sites-pools shared-{250,sets,traffic,addresses,storms,conversions,kernel})
 out=target/bench
 
 main() {
@@ -12,6 +15,7 @@ main() {
     local section part status=0 chosen=()
     for section in "$@"; do
         case $section in
+            overview) chosen+=("${overview[@]}") ;;
             sites | shared) for part in "${sections[@]}"; do [[ $part != "$section"-* ]] || chosen+=("$part"); done ;;
             *) chosen+=("$section") ;;
         esac
@@ -19,15 +23,15 @@ main() {
     set -- "${chosen[@]}"
     for section in "$@"; do
         [[ " ${sections[*]} " == *" $section "* ]] || {
-            echo "bench.sh: unknown section $section; expected one of: ${sections[*]} sites shared" >&2
+            echo "bench.sh: unknown section $section; expected one of: ${sections[*]} overview sites shared" >&2
             exit 2
         }
     done
     mkdir -p $out
     for section in "$@"; do
-        # A scenario that misses a limit fails, and its table says so. A failed build prints no table.
+        echo "== $section"
+        # A scenario that misses a limit fails, and its table says so.
         measure "$section" | tee "$out/$section.out" || status=1
-        [ ! -s "$out/$section.out" ] || record "$section"
     done
     return $status
 }
@@ -38,13 +42,13 @@ measure() {
         vms) cargo bench --profile dist --package asterism-planner --bench scale -- vms && time_vm_queries ;;
         cost) .ci/setup.sh etcd-server && cargo bench --profile dist --package asterismd --bench cost ;;
         waits) build && cargo bench --workspace --bench waits ;;
-        failures | moves | scale) run_scenarios "$1" ;;
+        failover | failures | moves | scale) run_scenarios "$1" ;;
         xcp-ng) measure_xcp_ng ;;
         migrations) time_migrations ;;
         kernel-failover) .ci/setup.sh mmdebstrap genext2fs >&2 && time_kernel_failovers ;;
         networks) .ci/setup.sh ovn-central ovn-host >&2 && print_rows in_laboratory {1,20,100}:{ovn,stars,mesh} ;;
         kernel) .ci/setup.sh mmdebstrap genext2fs >&2 && print_rows on_kernel {1,20,100}:{ovn,stars,mesh} ;;
-        shared-100) .ci/setup.sh ovn-central ovn-host >&2 && print_rows in_laboratory 100:{ovn,stars,shared} ;;
+        shared-100) .ci/setup.sh ovn-central ovn-host >&2 && repeat_rows 100:{ovn,shared} ;;
         shared-250) .ci/setup.sh ovn-central ovn-host >&2 && print_rows in_laboratory 250:{ovn,shared} ;;
         shared-sets) .ci/setup.sh ovn-central ovn-host >&2 && compare_with ovn tunnel-sets.sh ;;
         shared-kernel) .ci/setup.sh mmdebstrap genext2fs >&2 && print_rows on_kernel {1,100}:{ovn,shared} ;;
@@ -55,6 +59,9 @@ measure() {
         dhcp) .ci/setup.sh dnsmasq-base >&2 && compare_with dnsmasq dhcp.sh "${ROUNDS:-5}" ;;
         paths) .ci/setup.sh mmdebstrap genext2fs iperf3 >&2 && measure_paths ;;
         fleet) measure_fleet ;;
+        large-fleet) repeat_large_fleet ;;
+        elections) .ci/setup.sh etcd-server etcd-client >&2 && time_elections ;;
+        throughput) find_programs && "$ASTERISM_BIN_DIR/asterism-lab" shapes traffic --rounds "${ROUNDS:-40}" ;;
         pools) measure_pools ;;
         mesh) compare_shapes ;;
         gateway) time_gateway_failures ;;
@@ -129,6 +136,13 @@ print_rows() {
     return $status
 }
 
+# repeat_rows NUMBER:KIND...: the kinds take turns, so that a change of the machine's speed affects them alike.
+repeat_rows() {
+    local rows=()
+    for _ in $(seq "${ROUNDS:-5}"); do rows+=("$@"); done
+    print_rows in_laboratory "${rows[@]}"
+}
+
 # compare_with PEER SCRIPT [ARGUMENT...]: a script of the laboratory prints a header, and a row for each system.
 compare_with() {
     find_programs && "chaos-tests/lab/$2" || return
@@ -156,6 +170,18 @@ measure_fleet() {
     find_programs &&
         TMPDIR=/dev/shm "$ASTERISM_BIN_DIR/asterism-fleet" operation 32:20 320:200 1024:1000 && echo &&
         TMPDIR=/dev/shm "$ASTERISM_BIN_DIR/asterism-fleet" power-cut 320:200
+}
+
+repeat_large_fleet() {
+    local sizes=()
+    for _ in $(seq "${ROUNDS:-5}"); do sizes+=(1024:1000); done
+    find_programs && TMPDIR=/dev/shm "$ASTERISM_BIN_DIR/asterism-fleet" operation "${sizes[@]}"
+}
+
+# The table always begins with a LAN.
+time_elections() {
+    find_programs &&
+        "$ASTERISM_BIN_DIR/asterism-lab" distance controllers --only "80 ms" --seconds 1 --rounds "${ROUNDS:-7}"
 }
 
 measure_sharing() {
@@ -205,6 +231,7 @@ run_scenarios() {
             drain.txt | detour.txt | move-* | few-hosts.txt | resilience.txt | mesh.txt) section=moves ;;
             hosts-32.txt) if [ "$(nproc)" -gt 2 ]; then section=scale; else continue; fi ;;
             hosts-* | networks-*) section=scale ;;
+            center-dies.txt | root-dies.txt) section=failover ;;
             xcp-ng.txt) section=xcp-ng ;;
             *) section=failures ;;
         esac
@@ -212,29 +239,6 @@ run_scenarios() {
     done
     find_programs &&
         "$ASTERISM_BIN_DIR/asterism-lab" scenario "${files[@]}" --runs "${ROUNDS:-10}" --long --out "$out/$1"
-}
-
-# Replaces the lines between the section's marker and the next end marker. A section without a marker is only printed.
-record() {
-    local page=docs/reference/BENCHMARKS.md
-    grep -qx "<!-- bench $1 -->" "$page" || return 0
-    {
-        sed "/^<!-- bench $1 -->$/q" "$page"
-        echo '```text'
-        { shorten <"$out/$1.out" && echo; } | cat --squeeze-blank
-        printf '%s, %s cores:%s\n' "$(date -u +%F)" "$(nproc)" "$(grep -m1 '^model name' /proc/cpuinfo | cut -d: -f2)"
-        echo '```'
-        sed "1,/^<!-- bench $1 -->$/d" "$page" | sed -n '/^<!-- end -->$/,$p'
-    } >$out/page.md
-    cp $out/page.md "$page"
-}
-
-# The page explains the scenarios' columns once, and broken promises have lines of their own. One run has no median.
-# The page omits some details of `mesh` and `cost`.
-shorten() {
-    sed '/./,$!d; /^Median \/ worst/,/TWICE:/d; s/ *$//' |
-        sed -E '/^(one broadcast|idle networks), /,/^$/d; /^(writes|reads), (256 clients|.*CPU)/d' |
-        perl -pe 's{( / \d+)( \(<=?\d+\))?}{$2 . " " x length $1}ge if /of 1 held$/; s/ +(PROMISES|\d+ of \d+ held)$//'
 }
 
 main "$@"

@@ -83,7 +83,8 @@ pub(crate) fn compare(
             samples.add(format!("{name}: Mbit/s"), network, total_mbit_per_s(&connections, transfer_time)?);
         }
     }
-    Ok(samples.ratios(&format!("{title}, {rounds} rounds"), &networks))
+    let ratios = samples.ratios(&format!("{title}, {rounds} rounds"), &networks);
+    Ok(format!("{ratios}\n{}", samples.ranges("median and range", &networks)))
 }
 
 fn add_plain_tunnel(lab: &mut Lab, network: &str, key: u32, [one, other]: [HostName; 2]) -> Result<()> {

@@ -158,6 +158,8 @@ test!(each_printed_remedy_ends_its_slow_failover, |setup| {
     let doctor = |setup: &Setup| String::from_utf8(setup.run("doctor").stdout).unwrap();
     for number in 1..=5 {
         setup.ok(&format!("network create n{number} --pool p1:storage"));
+        // Hosts without any working tunnel are given up after some seconds, and then carry no network.
+        setup.report_tunnels_up(3, &format!("ast{number}"));
     }
     for _ in 0..2 {
         let words = advised(&doctor(&setup), "own tunnels slow down").to_owned();

@@ -172,3 +172,21 @@ fn brief_outages_at_a_saturated_host_are_no_flapping() {
         assert!(matches!(&critical(&trial)[..], [only] if only.starts_with(&kind.to_string())));
     }
 }
+
+#[test]
+fn a_port_with_two_defects_stays_sick_when_its_limit_is_repaired() {
+    let mut trial = Trial::dual(&[4]);
+    let mut is_lost = chance(1);
+    trial.distort = Box::new(move |it, _, frames| match it.from.host.0 == 3 || it.to.host.0 == 3 {
+        true => (0..frames).map(|_| u32::from(!is_lost(50))).sum(),
+        false => frames,
+    });
+    trial.sicken(&[3], Limit(600));
+    while trial.world.state().host_record(HostId(3)).sickness.is_none() {
+        trial.run(1);
+    }
+    trial.sicken(&[], Limit(600));
+    for second in 0..60 {
+        assert_eq!(trial.run(1).alarms(), ["sick_host:host/p1/h3"], "after {second} s");
+    }
+}

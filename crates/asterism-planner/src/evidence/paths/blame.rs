@@ -85,7 +85,7 @@ impl PathTable {
             );
             if known.is_some() && !has_risen || comparison.is_to_blame(*end) {
                 sick.insert(*end, Sickness { since: known.unwrap_or(&found).since, ..found });
-            } else if has_risen {
+            } else if has_risen && self.loses_nothing(*end) {
                 self.healed.insert(*end);
             }
         }
@@ -104,10 +104,17 @@ impl PathTable {
         self.paths.iter_mut().for_each(|(pair, path)| path.culprit = culprits.get(pair).copied());
     }
 
-    /// Ends the sickness of a host, since one of its paths has healed.
+    /// Stops blaming a host, since one of its paths has healed. Its record ends too, unless packets are still
+    /// lost: a port can have a second defect, and further tests must then decide.
     pub(super) fn recover(&mut self, end: End) {
-        self.healed.extend(self.sick.contains_key(&end).then_some(end));
+        if self.sick.contains_key(&end) && self.loses_nothing(end) {
+            self.healed.insert(end);
+        }
         self.drop_blame(end);
+    }
+
+    fn loses_nothing(&self, end: End) -> bool {
+        self.paths.iter().all(|(pair, path)| !pair.contains(&end) || !path.history.has_recent_loss())
     }
 
     /// Stops blaming a host. Its paths lose their history, so that their old losses blame nobody else.

@@ -145,6 +145,12 @@ impl PathHistory {
         self.samples.len() >= CONCLUSIVE_TESTS
     }
 
+    /// Whether enough tests have found no fault, and the latest ones no loss. Slight loss can take more than
+    /// [`CONCLUSIVE_TESTS`] to become a fault.
+    pub(super) fn is_proven_clean(&self) -> bool {
+        self.is_conclusive() && self.fault().is_none() && !self.has_recent_loss()
+    }
+
     pub fn troubled_since(&self) -> Option<Tick> {
         self.troubled_since
     }
@@ -201,9 +207,12 @@ impl PathHistory {
 
     /// Whether the only trouble is an MTU limit whose search has ended. Further tests would show nothing new.
     pub(super) fn has_only_known_limit(&self) -> bool {
-        self.limit.is_some_and(|limit| !limit.is_new())
-            && self.lossy.is_none()
-            && (self.clean_packets >= CLEAN_AFTER_TROUBLE || !self.samples.iter().any(TestResult::has_loss))
+        self.limit.is_some_and(|limit| !limit.is_new()) && self.lossy.is_none() && !self.has_recent_loss()
+    }
+
+    /// Whether a test has lost packets, and too few have arrived since to rule out lasting loss.
+    pub(super) fn has_recent_loss(&self) -> bool {
+        self.clean_packets < CLEAN_AFTER_TROUBLE && self.samples.iter().any(TestResult::has_loss)
     }
 
     /// Whether more large frames would tell more: the path is not known to lose small ones too.

@@ -100,12 +100,12 @@ impl PathTable {
         faults
     }
 
-    /// Whether a fault of one of the end's paths has healed, or its paths have been tested for long enough to
-    /// show any fault, and none of them awaits its blame.
+    /// Whether a fault of one of the end's paths has healed, or one path is proven clean and no other one
+    /// awaits its blame.
     fn is_proven_well(&self, end: End) -> bool {
         let paths = || self.paths.iter().filter(|(pair, _)| pair.contains(&end));
         self.healed.contains(&end)
-            || paths().any(|(_, path)| path.history.is_conclusive() && path.history.fault().is_none())
+            || paths().any(|(_, path)| path.history.is_proven_clean())
                 && paths().all(|(pair, path)| {
                     path.history.fault().is_none()
                         || path.culprit.is_some_and(|it| it != Culprit::Unknown)

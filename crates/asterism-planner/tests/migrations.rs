@@ -170,3 +170,28 @@ fn without_a_known_path_the_whole_network_is_flushed() {
     let written = plug(&mut world, 3, None);
     assert!(["p1/h1", "p1/h2", "p1/h3", "p2/h2", "p2/h3"].iter().all(|it| written.contains(it)), "{written}");
 }
+
+#[test]
+fn a_vm_is_found_if_its_old_host_was_removed() {
+    for stops_first in [true, false] {
+        let (web, mut world) = (vm(MAC, "web"), world(1, 4, "resilience=dual"));
+        plug(&mut world, 3, Some(&web));
+        if stops_first {
+            plug(&mut world, 3, None);
+        }
+        world.operate("remove p1/h3 force");
+        world.settle();
+        assert!(!world.state().hosts().contains_key(&HostId(3)));
+        assert!(plug(&mut world, 4, Some(&web)).contains("p1/h4 au1"));
+    }
+}
+
+/// The last picture of that host keeps the VM's port.
+#[test]
+fn a_vm_that_is_restarted_for_a_failed_host_is_found() {
+    let (web, mut world) = (vm(MAC, "web"), world(1, 4, "resilience=dual"));
+    plug(&mut world, 3, Some(&web));
+    world.set_alive(HostId(3), false);
+    world.settle();
+    assert!(plug(&mut world, 4, Some(&web)).contains("p1/h4 au1"));
+}

@@ -276,7 +276,7 @@ impl Reconciler {
         pools.match_state(context, outbox, now);
         pools.follow_trust(context, outbox, &before, now);
         let Some(affected) = affected else { return };
-        self.flushes.follow_state(&context.state);
+        self.flushes.follow_state(&context.state, now);
         self.measuring.follow_state(&before, &context.state, lanes, now);
         self.overload.follow_state(&before, &context.state, now);
         outbox.proposals.drop_reports(&context.state);

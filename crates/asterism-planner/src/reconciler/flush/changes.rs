@@ -12,6 +12,7 @@ use asterism_model::{
 use super::{
     beacons,
     jobs::{FlushJob, addresses, gateway_host},
+    moved_vms::VmPorts,
 };
 use crate::{evidence::View, reconciler::hosts::Lanes, rows::diff::Difference};
 
@@ -27,7 +28,13 @@ pub enum JobProgress {
 }
 
 /// Adds a job to the changes of its host.
-pub fn add(lanes: &Lanes, view: View<'_>, job: &FlushJob, difference: &mut Difference) -> JobProgress {
+pub fn add(
+    lanes: &Lanes,
+    vm_ports: &VmPorts,
+    view: View<'_>,
+    job: &FlushJob,
+    difference: &mut Difference,
+) -> JobProgress {
     let network = view.network;
     match job {
         FlushJob::FlushTunnelTo(peer) => flush_ports(view, view.port_to(*peer), difference),
@@ -58,8 +65,11 @@ pub fn add(lanes: &Lanes, view: View<'_>, job: &FlushJob, difference: &mut Diffe
         }
         FlushJob::Beacon { host, network: member, mac } => {
             // The VM may have another path by now, or be on the VLAN itself.
-            let is_below = gateway_host(lanes, network, *host) == Some(difference.diff.host)
-                && addresses(lanes, *host, |it| it == *member).any(|(_, address)| address == mac);
+            let exit_of = |host| gateway_host(lanes, network, host);
+            let is_below = exit_of(*host) == Some(difference.diff.host)
+                && addresses(lanes, *host, |it| it == *member).any(|(_, address)| address == mac)
+                // A VM that migrates has two ports, and may run at either.
+                && vm_ports.hosts_with(*member, mac).filter_map(exit_of).all(|it| it == difference.diff.host);
             record(is_below && beacons::start(view, *member, mac, &mut difference.diff), network, difference)
         }
     }

@@ -90,7 +90,7 @@ pub fn of(
     let owner = state.network_or_trunk(network);
     let hosts = owner.into_iter().flat_map(|owner| state.participants_of(owner)).map(|host| host.id);
     match cause {
-        FlushCause::Change(ForwardingChange::NewPath, _) => {
+        FlushCause::Change(ForwardingChange::NewPath | ForwardingChange::UntracedMove, _) => {
             let mut jobs = Vec::new();
             for host in hosts {
                 jobs.extend([
@@ -144,7 +144,7 @@ fn behind_gateway(state: &NetworkState, network: NetworkId) -> Vec<HostId> {
 
 /// Whether a peer has lost a tunnel that the host still shows as up. A frozen switch would announce when it
 /// resumes, just as it learns outdated addresses from its last packets.
-fn may_be_frozen(lanes: &Lanes, network: NetworkId, host: HostId) -> bool {
+pub fn may_be_frozen(lanes: &Lanes, network: NetworkId, host: HostId) -> bool {
     let far_end = |peer| lanes.picture(peer)?.tunnels().get(network, host);
     let mut tunnels = lanes.picture(host).into_iter().flat_map(|picture| picture.tunnels().of(network));
     tunnels.any(|near| near.state == BfdState::Up && far_end(near.peer).is_some_and(TunnelEvidence::is_down))

@@ -120,10 +120,7 @@ impl Flushes {
             changes.entry((network, ForwardingChange::NewPath)).or_insert(delay);
         }
         for (&(network, change), &delay) in &changes {
-            if change == ForwardingChange::NewPath
-                && delay <= timing::RELEARNING
-                && has_gateway(state, network)
-            {
+            if change.flushes_all_hosts() && delay <= timing::RELEARNING && has_gateway(state, network) {
                 self.unannounced_since.insert(network, update.now);
             }
         }
@@ -187,13 +184,13 @@ impl Flushes {
     }
 
     /// Forgets the hosts and networks that no longer exist.
-    pub fn follow_state(&mut self, state: &NetworkState) {
+    pub fn follow_state(&mut self, state: &NetworkState, now: Tick) {
         let (hosts, exists) = (state.hosts(), |id: &NetworkId| state.network_or_trunk(*id).is_some());
         self.triggers.retain(|Trigger { network, cause }, _| {
             exists(network) && cause.host().is_none_or(|host| hosts.contains_key(&host))
         });
         self.unannounced_since.retain(|network, _| has_gateway(state, *network));
-        self.vm_ports.follow_state(state);
+        self.vm_ports.follow_state(state, now);
         self.links_of_new_sessions.retain(|trunk, unseen| {
             unseen.retain(|host| hosts.contains_key(host));
             exists(trunk)
@@ -210,18 +207,19 @@ impl Flushes {
         let due = Vec::from_iter(self.triggers.extract_if(.., |_, due| *due <= TriggerState::DueAt(now)));
         self.building_until.retain(|_, until| now < *until);
         for (trigger @ Trigger { network, cause }, _) in due {
-            if cause.is_new_path() && has_queued_host(&context.state, lanes, network) {
+            if cause.flushes_all_hosts() && has_queued_host(&context.state, lanes, network) {
                 self.building_until.insert(network, now + timing::BFD_START);
             }
             // Each tunnel that comes up would cause another flush of all hosts.
-            if cause.is_new_path() && self.building_until.contains_key(&network) {
+            if cause.flushes_all_hosts() && self.building_until.contains_key(&network) {
                 self.schedule(trigger, TriggerState::DueAt(now + timing::RELEARNING));
                 continue;
             }
             for (cause, due) in cause.next(has_gateway(&context.state, network), now) {
                 self.schedule(Trigger { network, cause }, due);
             }
-            let unseen = cause.is_new_path().then(|| self.links_of_new_sessions.remove(&network)).flatten();
+            let unseen =
+                cause.flushes_all_hosts().then(|| self.links_of_new_sessions.remove(&network)).flatten();
             let links = unseen.into_iter().flatten().map(|host| (host, FlushJob::FlushTrunkSideOfAllLinks));
             for (host, job) in jobs::of(&context.state, lanes, trigger).into_iter().chain(links) {
                 self.queue(host, network, job, cause);
@@ -259,7 +257,7 @@ impl Flushes {
                 let next = self.triggers.get(&Trigger { network, cause });
                 let holds_beacons =
                     next.is_some_and(|due| *due <= TriggerState::DueAt(now + timing::RELEARNING));
-                send_jobs(lanes, View { picture, network }, jobs, holds_beacons, difference);
+                send_jobs(lanes, &self.vm_ports, View { picture, network }, jobs, holds_beacons, difference);
             }
             !jobs.is_empty()
         });
@@ -284,7 +282,7 @@ impl Flushes {
     /// The networks in which beacons will follow, if they have a gateway.
     fn owed_beacons(&self, lanes: &Lanes) -> impl Iterator<Item = NetworkId> {
         let triggers =
-            self.triggers.keys().filter(|it| it.cause.is_new_path() || it.cause == FlushCause::IdleVms);
+            self.triggers.keys().filter(|it| it.cause.flushes_all_hosts() || it.cause == FlushCause::IdleVms);
         let queues =
             self.jobs.iter().filter(|(host, _)| lanes.answers(**host)).flat_map(|(_, queues)| queues);
         let queued = queues.filter(|(_, jobs)| jobs.keys().any(FlushJob::is_beacon));
@@ -318,6 +316,7 @@ fn has_queued_host(state: &NetworkState, lanes: &Lanes, network: NetworkId) -> b
 /// Adds the jobs of one network to a transaction, and drops those that have nothing to change.
 fn send_jobs(
     lanes: &Lanes,
+    vm_ports: &VmPorts,
     view: View<'_>,
     jobs: &mut JobQueue,
     holds_beacons: bool,
@@ -330,7 +329,7 @@ fn send_jobs(
         if holds_beacons && job.is_beacon() {
             return true;
         }
-        let progress = changes::add(lanes, view, job, difference);
+        let progress = changes::add(lanes, vm_ports, view, job, difference);
         queued.is_sent = progress == JobProgress::Sent;
         progress != JobProgress::Needless
     });

@@ -3,6 +3,7 @@
 //! A hypervisor adds a VM's new port long before the VM moves, and may never announce it. The only sign that
 //! all of them give is that the old port goes. A VM has therefore moved when one host has lost its port and
 //! another host has one, in either order. An aborted migration looks the same, and its flush does no harm.
+//! If the old host has failed, no picture shows that, so the new port is enough.
 //!
 //! Example: `web` moves from leaf `a` below the center `c1` to leaf `b` below the center `c2`.
 //!
@@ -64,6 +65,9 @@ pub struct VmMovements {
     /// The networks with a new port whose VM may have stopped on any host while no leader saw that.
     pub unknown_origin: BTreeSet<NetworkId>,
     pub moves: BTreeSet<VmMove>,
+    /// The VMs that have got a port here while another host still shows one. A migration begins like this.
+    /// If that host has failed, the VM was restarted, and no picture will show that its old port has gone.
+    pub second_ports: BTreeSet<VmMove>,
 }
 
 /// A VM that may have moved from one host to another.
@@ -92,7 +96,7 @@ impl VmPorts {
         for port in gone {
             self.present.remove(port);
             found.unplugged.insert(port.network);
-            for other in self.present.range(port.first()..).take_while(|other| port.may_be_same_vm(other)) {
+            for other in self.present_like(port.first()) {
                 found.moves.insert(VmMove { network: port.network, from: host, to: other.host });
                 if matches!(port.identity, VmIdentity::Mac(_)) && other.host != host {
                     found_again.insert(&port.name);
@@ -117,6 +121,11 @@ impl VmPorts {
             for (other, _) in earlier.filter(|(_, forgotten)| now < **forgotten) {
                 found.moves.insert(VmMove { network: port.network, from: other.host, to: host });
             }
+            // A new session flushes the whole network anyway.
+            if !is_new_session {
+                let from = |other: &VmPort| VmMove { network: port.network, from: other.host, to: host };
+                found.second_ports.extend(self.present_like(port.first()).map(from));
+            }
             self.present.insert(port.clone());
         }
         if is_new_session {
@@ -132,24 +141,39 @@ impl VmPorts {
 
     /// Whether any host has a port in this network, or had one recently.
     pub fn is_used(&self, network: NetworkId) -> bool {
-        let first =
-            VmPort { network, identity: VmIdentity::Mac("".into()), host: HostId(0), name: "".into() };
+        let first = VmPort::first_of(network, VmIdentity::Mac("".into()));
         let (present, gone) = (self.present.range(&first..).next(), self.gone.range(&first..).next());
         present.into_iter().chain(gone.map(|(port, _)| port)).any(|port| port.network == network)
     }
 
-    /// Forgets the hosts and networks that no longer exist.
-    pub fn follow_state(&mut self, state: &NetworkState) {
-        self.present.retain(|port| state.hosts().contains_key(&port.host));
-        self.gone.retain(|port, _| state.hosts().contains_key(&port.host));
+    /// The hosts that have a port with this MAC address.
+    pub fn hosts_with(&self, network: NetworkId, mac: &str) -> impl Iterator<Item = HostId> {
+        self.present_like(VmPort::first_of(network, VmIdentity::Mac(mac.into()))).map(|port| port.host)
+    }
+
+    /// The present ports that may belong to the same VM as this one.
+    fn present_like(&self, port: VmPort) -> impl Iterator<Item = &VmPort> {
+        self.present.range(port.first()..).take_while(move |other| port.may_be_same_vm(other))
+    }
+
+    /// Counts the ports of removed hosts as gone, since their VMs may start on other hosts. Forgets the
+    /// networks that no longer exist.
+    pub fn follow_state(&mut self, state: &NetworkState, now: Tick) {
+        let removed = self.present.extract_if(.., |port| !state.hosts().contains_key(&port.host));
+        self.gone.extend(removed.map(|port| (port, now + timing::MAC_AGEING)));
         self.unflushed.retain(|network, _| state.networks().contains_key(network));
     }
 }
 
 impl VmPort {
+    /// The lower bound of the ports with this identity.
+    fn first_of(network: NetworkId, identity: VmIdentity) -> Self {
+        Self { network, identity, host: HostId(0), name: "".into() }
+    }
+
     /// The lower bound of the ports that [may be](Self::may_be_same_vm) this VM's.
     fn first(&self) -> Self {
-        Self { network: self.network, identity: self.identity.clone(), host: HostId(0), name: "".into() }
+        Self::first_of(self.network, self.identity.clone())
     }
 
     fn may_be_same_vm(&self, other: &Self) -> bool {

@@ -32,7 +32,8 @@ fn a_port_that_goes_with_its_bridge_is_not_changed_first() {
     let picture = Picture::from(rows.clone());
     let flushed = |target: &HostTarget| {
         let (mut found, view) = (diff(target, &rows), View { picture: &picture, network: NetworkId(1) });
-        changes::add(&Lanes::default(), view, &FlushJob::FlushTunnelTo(HostId(2)), &mut found);
+        let job = FlushJob::FlushTunnelTo(HostId(2));
+        changes::add(&Lanes::default(), &VmPorts::default(), view, &job, &mut found);
         found.diff.change_ports.len()
     };
     assert_eq!(flushed(&wanted), 1);

@@ -8,7 +8,8 @@ use std::{
 use asterism_model::{BfdState, HostId, NetworkId, NetworkState};
 
 use super::{
-    moved_vms::{VmMovements, VmPorts},
+    jobs::may_be_frozen,
+    moved_vms::{VmMove, VmMovements, VmPorts},
     new_paths::with_gateway,
 };
 use crate::{
@@ -26,6 +27,9 @@ pub enum ForwardingChange {
     /// Some host has a [new path](super::new_paths). All hosts flush all tunnels and links. The site's
     /// switches can't be flushed, so hosts behind a gateway also announce their VMs.
     NewPath,
+    /// A VM has moved, and no picture shows the ports between its two places. The jobs are those of a new
+    /// path. The rounds are separate, so that moving VMs don't postpone the beacons that follow a new path.
+    UntracedMove,
     /// A VM has left a member's bridge. The trunk's bridge would keep the VM's address, and announce it.
     VmUnplugged(HostId),
     /// A VM has come to a member's bridge, which may have learned the VM on its link to the trunk.
@@ -81,6 +85,12 @@ pub enum TriggerState {
     Fired,
 }
 
+impl ForwardingChange {
+    pub fn flushes_all_hosts(self) -> bool {
+        matches!(self, Self::NewPath | Self::UntracedMove)
+    }
+}
+
 impl FlushCause {
     /// The one host that must act. `None` if the cause concerns the whole network.
     pub fn host(self) -> Option<HostId> {
@@ -93,12 +103,14 @@ impl FlushCause {
             )
             | Self::Unreported { host, .. }
             | Self::BeaconRuns(host) => Some(host),
-            Self::Change(ForwardingChange::NewPath, _) | Self::IdleVms => None,
+            Self::Change(ForwardingChange::NewPath | ForwardingChange::UntracedMove, _) | Self::IdleVms => {
+                None
+            }
         }
     }
 
-    pub fn is_new_path(self) -> bool {
-        matches!(self, Self::Change(ForwardingChange::NewPath, _))
+    pub fn flushes_all_hosts(self) -> bool {
+        matches!(self, Self::Change(change, _) if change.flushes_all_hosts())
     }
 
     /// Whether the cause is a lasting state of a host rather than an event; see [`conditions`].
@@ -115,7 +127,8 @@ impl FlushCause {
     /// The triggers to set once the jobs of this cause are queued.
     pub fn next(self, has_gateway: bool, now: Tick) -> Vec<(Self, TriggerState)> {
         let after = |delay| TriggerState::DueAt(now + delay);
-        let beacons = |delay| (has_gateway && self.is_new_path()).then(|| (Self::IdleVms, after(delay)));
+        let beacons =
+            |delay| (has_gateway && self.flushes_all_hosts()).then(|| (Self::IdleVms, after(delay)));
         match self {
             Self::Change(change, FlushRound::AfterFirstChange | FlushRound::AfterLastChange) => {
                 let repetition = (Self::Change(change, FlushRound::Repetition), after(timing::SECOND_FLUSH));
@@ -136,7 +149,8 @@ impl FlushCause {
                 "a further flush of MAC addresses"
             }
             Self::Change(
-                ForwardingChange::VmLeft { .. }
+                ForwardingChange::UntracedMove
+                | ForwardingChange::VmLeft { .. }
                 | ForwardingChange::VmUnplugged(_)
                 | ForwardingChange::VmArrived(_),
                 _,
@@ -190,14 +204,17 @@ pub fn of_movements(
     for network in found.first_plugged.into_iter().filter(|network| has_link(update.host, *network)) {
         changes.insert((network, ForwardingChange::VmArrived(update.host)), timing::RELEARNING);
     }
-    for network in found.unknown_origin {
-        changes.insert((state.owner_id(network), ForwardingChange::NewPath), Duration::ZERO);
+    let has_failed =
+        |it: &&VmMove| !lanes.answers(it.from) || may_be_frozen(lanes, state.owner_id(it.network), it.from);
+    let restarted = found.second_ports.iter().filter(has_failed).map(|it| it.network);
+    for network in found.unknown_origin.into_iter().chain(restarted) {
+        changes.insert((state.owner_id(network), ForwardingChange::UntracedMove), Duration::ZERO);
     }
     for moved in found.moves {
         let owner = state.owner_id(moved.network);
         let mut add = |network, change| changes.insert((network, change), Duration::ZERO);
         let Some(ports) = moved.outdated_ports(state, lanes) else {
-            add(owner, ForwardingChange::NewPath);
+            add(owner, ForwardingChange::UntracedMove);
             continue;
         };
         for (host, peer) in ports {

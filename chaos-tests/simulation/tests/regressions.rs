@@ -37,7 +37,16 @@ fn assert_occurs(seed: u64, trace: &[String], cause: &[&str]) {
 }
 
 fn assert_kept_after(seed: u64, cause: &[&str]) {
-    let report = run(seed, &Options { is_traced: true, ..Options::default() });
+    assert_run_is_kept(seed, Options::default(), cause);
+}
+
+/// Injects only the faults at these places of the seed's plan.
+fn assert_kept_with_only(seed: u64, only: &[usize], cause: &[&str]) {
+    assert_run_is_kept(seed, Options { only: Some(only.to_vec()), ..Options::default() }, cause);
+}
+
+fn assert_run_is_kept(seed: u64, options: Options, cause: &[&str]) {
+    let report = run(seed, &Options { is_traced: true, ..options });
     assert_kept(&report);
     assert_occurs(seed, &report.lines, cause);
 }
@@ -48,7 +57,7 @@ fn idle_vms_are_reached_because_of_a_flush() {
     for (seed, options, without_flush) in [
         (1798722175413831, without_sites(), Breakage::ConversionsUnflushed),
         (9, without_sites(), Breakage::StarsUnflushed),
-        (4, own_tunnels(), Breakage::GatewaysUnflushed),
+        (2, own_tunnels(), Breakage::GatewaysUnflushed),
         (9, Options::default(), Breakage::MemberEndsUnflushed),
         (9, Options::default(), Breakage::TrunksUnflushed),
         (15, Options::default(), Breakage::MeshesUnflushed),
@@ -91,6 +100,23 @@ fn a_port_that_no_picture_showed_needs_no_flush() {
     let report = run(2140, &Options { faults, ..Options::default() });
     assert_kept(&report);
     assert!(report.tally.counts.contains_key("addresses excused: no picture showed the VM's port"));
+}
+
+/// The VM's host is a standby that uses the VLAN, and its migration to the root has begun.
+#[test]
+fn the_root_sends_no_beacon_for_a_waiting_port() {
+    assert_kept_with_only(1799122509301638, &[0, 1, 4], &["cut-transport", "vm8 of n2 gets a port on p1/h1"]);
+}
+
+#[test]
+fn moving_vms_do_not_postpone_the_beacons_of_another_network_in_their_tunnels() {
+    assert_kept_with_only(1799122509298168, &[2], &["tunnels: Some(Shared)", "beacon for vm3 of n1"]);
+}
+
+#[test]
+fn a_port_that_still_loses_packets_stays_sick() {
+    assert_kept_with_only(1799122509294537, &[5, 7, 8], &["port-loss", "port-mtu", "defect: Limit"]);
+    assert_kept_with_only(1799129882627837, &[0, 2], &["port-loss", "defect: Loss", "leads epoch 2"]);
 }
 
 /// A move to the preferred host begins just after its site is cut off, and is given up.

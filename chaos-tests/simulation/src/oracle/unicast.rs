@@ -26,7 +26,7 @@ const REPAIR: Duration = Duration::from_millis(300);
 const LATE_REPAIR: Duration = Duration::from_millis(1500);
 /// The time for a gateway's rounds of announcements.
 const GATEWAY_REPAIR: Duration = Duration::from_millis(1500);
-/// The root announces five VMs a second.
+/// The root announces five ports a second.
 const BEACON: Duration = Duration::from_millis(200);
 
 #[derive(Default)]
@@ -71,6 +71,15 @@ impl World {
         self.oracles.unicast.disturb(network, self.now, self.has_host_out_of_reach(network));
     }
 
+    /// A machine has got a new session. It was out of reach before, perhaps only between two probes.
+    pub fn note_session(&mut self, machine: usize) {
+        for (network, repair) in &mut self.oracles.unicast.repairs {
+            if self.segments[network].interfaces.iter().any(|end| end.switch.machine() == Some(machine)) {
+                *repair = Repair { rests_since: repair.rests_since.max(self.now), is_unseen: true };
+            }
+        }
+    }
+
     /// Checks each network whose repair must have ended.
     pub fn probe_vms(&mut self) {
         self.later(PROBED_EACH, SimEvent::Probes);
@@ -90,7 +99,7 @@ impl World {
             let vms = self.segments[&network].vms.iter();
             let macs = Vec::from_iter(vms.filter(|(_, vm)| !vm.is_moving()).map(|(mac, _)| *mac));
             let limit = match (self.has_gateway(network), repair.is_unseen) {
-                (true, _) => GATEWAY_REPAIR + macs.iter().map(|_| BEACON).sum(),
+                (true, _) => GATEWAY_REPAIR + self.time_of_beacons(network),
                 (false, true) => LATE_REPAIR,
                 (false, false) => REPAIR,
             };
@@ -108,6 +117,12 @@ impl World {
                 }
             }
         }
+    }
+
+    /// The leader can't tell which ports have a running VM, so each one may take a turn.
+    fn time_of_beacons(&self, network: NetworkId) -> Duration {
+        let bridges = self.machines.iter().flat_map(|it| it.db.rows.bridges.values());
+        bridges.filter(|it| it.network == Some(network)).flat_map(|it| &it.guests).map(|_| BEACON).sum()
     }
 
     fn probe(&mut self, network: NetworkId, mac: Mac) -> Result<(), String> {

@@ -21,6 +21,9 @@ use super::{
 
 /// How long a proposer waits for its answer, as in the product.
 const PROPOSAL_DEADLINE: Duration = Duration::from_secs(5);
+/// A leader that has not reached a majority for this long refuses proposals. The product's lease is shorter,
+/// unless its controllers are far apart.
+const LEASE: Duration = Duration::from_secs(2);
 
 /// The log and who leads.
 pub struct Consensus {
@@ -129,6 +132,9 @@ impl World {
             let leader = self.consensus.leader.filter(|leader| self.is_linked(replica, *leader));
             return self.answer(proposer, Answer::NotLeader(leader));
         };
+        if !self.has_majority(replica) && self.now.since(self.replicas[replica].majority_at) > LEASE {
+            return self.answer(proposer, Answer::NotLeader(None));
+        }
         self.consensus.last_proposal += 1;
         let id = self.consensus.last_proposal;
         self.consensus.unanswered.insert(id, proposer);
@@ -276,6 +282,9 @@ impl World {
         for replica in 0..self.replicas.len() {
             self.apply_soon(replica);
             self.depose_if_known(replica);
+            if self.has_majority(replica) {
+                self.replicas[replica].majority_at = self.now;
+            }
             if self.replicas[replica].is_running() {
                 self.compare_clocks(replica);
                 self.correct_clock(replica);

@@ -110,7 +110,10 @@ impl World {
             && let Some(&mac) = segment.vms.keys().find(|known| address(**known) == *mac)
             && self.broken != Some(Breakage::BeaconsSilent)
         {
-            self.learn(network, mac, &segment.send_through(exit, Frame::Flooded));
+            let (arrivals, sender) =
+                (segment.send_through(exit, Frame::Flooded), self.switch_name(exit.switch));
+            self.trace.note(self.now, format_args!("{sender} sends a beacon for vm{mac} of {network}"));
+            self.learn(network, mac, &arrivals);
         }
     }
 

@@ -13,7 +13,7 @@ use asterism_model::{
 use asterism_planner::Event;
 
 use super::{
-    Breakage,
+    Breakage, Time,
     clocks::Timekeeping,
     consensus::Answer,
     leader_state::LeaderState,
@@ -37,6 +37,8 @@ pub struct Replica {
     /// The term that it believes to lead.
     pub leads: Option<u64>,
     pub knows_term: u64,
+    /// When it last reached a majority.
+    pub majority_at: Time,
     /// How many entries it has applied.
     pub applied: usize,
     pub state: Arc<NetworkState>,
@@ -96,6 +98,7 @@ impl Replica {
             incarnation: 1,
             leads: None,
             knows_term: 0,
+            majority_at: Time::default(),
             applied: 0,
             snapshot: (0, encode_state(&state)),
             state,

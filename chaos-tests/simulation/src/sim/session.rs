@@ -152,6 +152,9 @@ impl World {
             session.failures = 0;
             session.is_show_due = true;
             session.was_shown = false;
+            if let Some(machine) = session.machine {
+                self.note_session(machine);
+            }
             self.tally.count("sessions opened");
             return self.later(delay, SimEvent::Show(id));
         }
@@ -232,9 +235,11 @@ impl World {
         }
     }
 
-    /// Whether the connections to a machine have lasted since a VM got its port, and none has shown the port.
+    /// Whether the leader's connections to a machine have lasted since a VM got its port, and none has shown
+    /// the port. What a deposed leader has seen causes no flush.
     pub(super) fn is_port_unshown(&self, machine: usize, mac: Mac) -> bool {
-        let mut sessions = self.sessions.values().filter(|it| it.machine == Some(machine)).peekable();
+        let sessions = self.sessions.values().filter(|it| Some(it.replica) == self.consensus.leader);
+        let mut sessions = sessions.filter(|it| it.machine == Some(machine)).peekable();
         sessions.peek().is_some() && sessions.all(|it| it.unshown_ports.contains(&mac))
     }
 

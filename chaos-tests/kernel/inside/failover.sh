@@ -1,7 +1,7 @@
 #!/bin/bash
 # Judges how long a server that only answers is unreachable when a star-center or the root dies without a controller.
 # The hosts have the default settings of Open vSwitch, as in an XCP-ng pool, and get only what the leader writes.
-# The sourced files define `controller_pids`, and read `networks` and `common_options`.
+# The sourced files define `controller_pids`, and read `networks`, `common_options` and `ping_interval_s`.
 # shellcheck source=/dev/null disable=SC2034,SC2154
 set -euo pipefail
 trap '[ $? = 0 ] || print_diagnostics' EXIT
@@ -9,6 +9,8 @@ trap '[ $? = 0 ] || print_diagnostics' EXIT
 
 # FAILURES promises this.
 limit_ms=500
+# The gap between two answers is longer than the outage, by up to two intervals.
+ping_interval_s=0.02
 networks=("red 101" "blue 102 --tunnels shared")
 # The centers are a and c, and a is the root. The VMs of b and d call each other.
 common_options=(--pool "p1:vm,prefer=a" --pool "p2:vm,prefer=c" --prefer-pool p1 --mtu 1400)

@@ -151,7 +151,7 @@ gap_during() {
     local seconds=$1 from=$3 pings address
     address=192.168.$2.$(cat "/tmp/hosts/$4/number")
     shift 4
-    at "$from" "ping -D -i 0.05 -W 1 -w $((seconds + 1)) $address 2>/dev/null" >gap &
+    at "$from" "ping -D -i ${ping_interval_s:-0.05} -W 1 -w $((seconds + 1)) $address 2>/dev/null" >gap &
     pings=$!
     sleep 1
     "$@" >/dev/null || return

@@ -32,8 +32,7 @@ fn vm(mac: &str, id: &str) -> ObservedGuest {
     ObservedGuest { mac: mac.into(), vm: id.into(), ..ObservedGuest::default() }
 }
 
-/// Gives a host this port or none, and returns the ports that are written in the next seconds, with their
-/// host and the times in milliseconds.
+/// Gives a host this port or none, and returns the [written ports](written_ports).
 fn plug(world: &mut World, host: u32, guest: Option<&ObservedGuest>) -> String {
     world.hosts.get_mut(&HostId(host)).unwrap().edit(|rows| {
         let bridge = rows.bridges.values_mut().find(|bridge| bridge.network == Some(NetworkId(1)));
@@ -41,6 +40,11 @@ fn plug(world: &mut World, host: u32, guest: Option<&ObservedGuest>) -> String {
             guest.map(|guest| (format!("tap{host}"), guest.clone())).into_iter().collect();
     });
     world.changed(HostId(host));
+    written_ports(world)
+}
+
+/// The ports that are written in the next seconds, with their host and the times in milliseconds.
+fn written_ports(world: &mut World) -> String {
     let mut written = BTreeMap::<_, Vec<u32>>::new();
     for step in 0..60 {
         while let Some(&next) = world.deliverable().first() {
@@ -194,4 +198,15 @@ fn a_vm_that_is_restarted_for_a_failed_host_is_found() {
     world.set_alive(HostId(3), false);
     world.settle();
     assert!(plug(&mut world, 4, Some(&web)).contains("p1/h4 au1"));
+}
+
+/// The new port looks like the start of a migration. The flush follows when a peer loses its tunnel.
+#[test]
+fn a_vm_that_is_restarted_before_the_failure_of_its_host_shows_is_found() {
+    let (web, mut world) = (vm(MAC, "web"), world(1, 4, "resilience=dual"));
+    plug(&mut world, 3, Some(&web));
+    assert_eq!(plug(&mut world, 4, Some(&web)), "");
+    world.set_alive(HostId(3), false);
+    let written = written_ports(&mut world);
+    assert!(["p1/h1", "p1/h2", "p1/h4 au1"].iter().all(|it| written.contains(it)), "{written}");
 }

@@ -4,7 +4,7 @@
 
 use std::{env, fs};
 
-use asterism_lab::{Cidr, HostName, Lab, OFFICE, Result, VmSpec, wait};
+use asterism_lab::{Cidr, HostName, Lab, OFFICE, Result, TRANSPORT_BRIDGE, VmSpec, XAPI_PASSWORD, wait};
 
 use super::stage::{self, PATIENCE, end_to_end};
 
@@ -49,6 +49,60 @@ fn the_pages_about_a_running_network_can_be_pasted() {
     });
 }
 
+/// The example of NAT is left out, since the laboratory has no such addresses.
+#[test]
+fn hosts_can_be_pasted() {
+    end_to_end!(|| {
+        let mut lab = Lab::builder().pools(2).hosts(2).controllers(1).ovsdb_tls().bootstrap()?;
+        lab.add_host(1)?;
+        paste(&mut lab, &split("tasks/HOSTS.md", "## A host behind NAT")[0])?;
+        stage::wait_for_text(&lab, "topology blue", "paris/kvm3")?;
+        stage::wait_until_verified(&lab)
+    });
+}
+
+#[test]
+fn changes_can_be_pasted() {
+    end_to_end!(|| {
+        let mut lab = stage::cluster(2, 2)?;
+        let [preview, undo] = split("tasks/CHANGES.md", "## Undo");
+        paste(&mut lab, &preview)?;
+        lab.ctl("network delete blue --yes")?;
+        commands_in(&undo).iter().try_for_each(|command| run(&lab, command))?;
+        lab.wait_for_ping("web", "db", PATIENCE)
+    });
+}
+
+#[test]
+fn alarms_can_be_pasted() {
+    end_to_end!(|| {
+        let mut lab = stage::cluster(2, 2)?;
+        let receiver = stage::receiver(&lab, "chat.url");
+        let [webhook, silence] = split("tasks/ALARMS.md", "## Silence an alarm");
+        paste(&mut lab, &webhook)?;
+        assert!(!receiver.bodies().is_empty());
+        lab.kill_host(HostName::new(2, 2))?;
+        paste(&mut lab, &silence)?;
+        stage::wait_for_text(&lab, "alarm list", "waits for a new board")
+    });
+}
+
+/// A file answers the prompt for the password. The master's address and the transport are the laboratory's.
+#[test]
+fn an_xcp_ng_pool_can_be_added_as_the_manual_says() {
+    end_to_end!(|| {
+        let lab = Lab::builder().pools(1).xapi_pools(1).hosts(2).controllers(1).build()?;
+        lab.init_cluster()?;
+        let password = lab.dir().join("password");
+        fs::write(&password, XAPI_PASSWORD).unwrap();
+        let master = format!("10.10.1.1 --password-file {}", password.display());
+        let [steps, _] = split("tasks/XCP-NG.md", "## VMs and their interfaces");
+        let steps = steps.replace("10.30.0.1", &master).replace("=Storage", &format!("={TRANSPORT_BRIDGE}"));
+        commands_in(&steps).iter().try_for_each(|command| run(&lab, command))?;
+        stage::wait_for_output(&lab, "verify green", 0, "2 hosts").map(drop)
+    });
+}
+
 fn with_vlan() -> Result<Lab> {
     let mut lab = stage::cluster(2, 2)?;
     lab.add_vlan(1, OFFICE, Cidr::new([192, 168, 7, 254].into(), 24)).map(|_| lab)
@@ -61,9 +115,22 @@ fn with_network_to_convert() -> Result<Lab> {
 
 /// Runs a page's commands. Afterwards, the network must be well.
 fn follow(lab: &mut Lab, page: &str) -> Result<()> {
-    let text = fs::read_to_string(format!("{}/../../docs/{page}", env!("CARGO_MANIFEST_DIR"))).unwrap();
-    let commands = commands_in(&text);
-    assert!(!commands.is_empty(), "{page} has no commands");
+    paste(lab, &read(page))?;
+    stage::wait_until_verified(lab)
+}
+
+fn read(page: &str) -> String {
+    fs::read_to_string(format!("{}/../../docs/{page}", env!("CARGO_MANIFEST_DIR"))).unwrap()
+}
+
+/// The text before and after a heading of the page.
+fn split(page: &str, heading: &str) -> [String; 2] {
+    <[&str; 2]>::from(read(page).split_once(heading).unwrap()).map(str::to_owned)
+}
+
+/// Runs the commands in a part of a page.
+fn paste(lab: &mut Lab, text: &str) -> Result<()> {
+    let commands = commands_in(text);
     let creates_blue = |command: &String| command.starts_with("network create blue ");
     if !commands.iter().any(creates_blue) && lab.network("blue").is_err() {
         stage::create(lab, "blue", "--tunnels shared")?;
@@ -78,7 +145,7 @@ fn follow(lab: &mut Lab, page: &str) -> Result<()> {
             add_vms(lab)?;
         }
     }
-    stage::wait_until_verified(lab)
+    Ok(())
 }
 
 /// The arguments of each `asterctl` in a code block, with optional ones, but without pipes and comments.
@@ -87,12 +154,23 @@ fn commands_in(page: &str) -> Vec<String> {
     let commands = lines.filter_map(|line| line.trim().trim_start_matches("$ ").strip_prefix("asterctl "));
     let arguments = commands.filter_map(|command| command.split(['|', '>', '#']).next());
     // The laboratory has the VLAN on the bridge `xenbr2`.
-    arguments.map(|it| it.replace("]...", "").replace(['[', ']'], "").replace(":br1,", ":xenbr2,")).collect()
+    let adapt = |it: &str| it.replace("]...", "").replace(['[', ']'], "").replace(":br1,", ":xenbr2,");
+    let commands = Vec::from_iter(arguments.map(adapt));
+    assert!(!commands.is_empty(), "this text has no commands:\n{page}");
+    commands
+}
+
+/// Splits a command at its spaces, except between double quotes.
+fn words_of(command: &str) -> Vec<&str> {
+    let parts = command.split('"').enumerate();
+    let words =
+        |(index, part)| if index % 2 == 0 { str::split_whitespace(part).collect() } else { vec![part] };
+    parts.flat_map(words).collect()
 }
 
 /// A reader confirms when asked, and types more slowly than the cluster reacts.
 fn run(lab: &Lab, command: &str) -> Result<()> {
-    let mut words = Vec::from_iter(command.split_whitespace());
+    let mut words = words_of(command);
     wait::until(format!("`asterctl {command}` succeeds"), PATIENCE, || {
         let output = lab.asterctl(&words)?;
         if SUCCESS.contains(&output.code()) {

@@ -68,10 +68,15 @@ pub(crate) fn wait_for_text(lab: &Lab, command: &str, expected: &str) -> Result<
 
 /// A webhook whose receiver runs on the operator's machine.
 pub(crate) fn webhook(lab: &Lab) -> Result<Receiver> {
+    let receiver = receiver(lab, "url");
+    lab.ctl(&format!("webhook set chat --url-file {}", lab.dir().join("url").display())).map(|_| receiver)
+}
+
+/// Starts a receiver on the operator's machine, and writes its URL to a file in the laboratory's directory.
+pub(crate) fn receiver(lab: &Lab, file: &str) -> Receiver {
     let receiver = lab.operator().netns().enter(|| Receiver::start_at(OPERATOR)).unwrap();
-    let file = lab.dir().join("url");
-    std::fs::write(&file, &receiver.url).unwrap();
-    lab.ctl(&format!("webhook set chat --url-file {}", file.display())).map(|_| receiver)
+    std::fs::write(lab.dir().join(file), &receiver.url).unwrap();
+    receiver
 }
 
 /// The whole log of a controller.

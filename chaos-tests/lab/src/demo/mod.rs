@@ -46,7 +46,6 @@ const STEPS: &[Group] = &[
         ("restart the former star-center", &centers::revive),
     ],
     &[("kill the root", &centers::kill_root), ("restart the former root", &centers::revive)],
-    &[("make a star-center drop large packets", &sickness::sicken_star_center)],
     &[("add a host", &hosts::add)],
     &[("reboot a host with an empty OVSDB", &hosts::reboot)],
     &[("migrate a silent VM to another pool", &vms::migrate_to_another_pool)],
@@ -55,6 +54,8 @@ const STEPS: &[Group] = &[
     &[("refuse a connection with a firewall", &firewall::refuse_connection)],
     &[("add a gateway to a VLAN, kill its host", &gateway::kill_gateway)],
     &[("give new VMs their address and MTU", &addresses::hand_out_addresses)],
+    // Any later step would have to wait half a minute, until the host counts as well again.
+    &[("make a star-center drop large packets", &sickness::sicken_star_center)],
 ];
 
 /// Runs the demo in a new laboratory, inside the sandbox. Copies logs and databases to `keep` at the end.

@@ -14,6 +14,10 @@ const DEFECT: Defect = Defect::Mtu(1400);
 const PROMISE: Duration = Duration::from_secs(20);
 
 pub(super) fn sicken_star_center(testbed: &mut Testbed) -> Result<StepResult> {
+    // An earlier attempt leaves a sick host.
+    wait::until("all hosts are well", TIMEOUT, || Ok(testbed.lab.ctl(&format!("verify {BLUE}"))?))?;
+    let vms = testbed.lab.vms().filter(|vm| vm.spec().network == BLUE);
+    testbed.probe_only(ProbePlan::new().all_pairs(vms, TICK))?;
     let center = testbed.lab.star_centers(BLUE)?.into_values().last().context("there is no star")?;
     let neighbours = testbed
         .lab
@@ -26,7 +30,6 @@ pub(super) fn sicken_star_center(testbed: &mut Testbed) -> Result<StepResult> {
     let healed = large.wait_until_calm(large.mark(), CALM, TIMEOUT, |_| true)?;
     announce(&format!("   asterctl doctor: {}", testbed.wait_for_doctor(&format!("{center}: it drops"))?));
     testbed.lab.restore(center, Underlay::Transport)?;
-    wait::until("the host is well again", TIMEOUT, || Ok(testbed.lab.ctl(&format!("verify {BLUE}"))?))?;
     Ok(StepResult::new(&testbed.probes_since(&before))
         .rows_needed(testbed.rows_since(&before, |_| true)?.0)
         .took("large packets pass again", healed, Some(PROMISE))

@@ -27,8 +27,12 @@ unused=(
     utilities/{option_change_migration,persistent_cache,secondary_index,simulator_cache,sorted_run_builder}
     utilities/transactions/{lock,optimistic,pessimistic,transaction_,write_}
 )
-units=6
-memory_per_unit_kb=2000000
+# Each unit parses the headers again. So two cores get two units, unless the memory is too small for such large ones.
+if (($(nproc) <= 2 && $(awk '/^MemTotal:/ { print $2 }' /proc/meminfo) >= 7000000)); then
+    units=2 memory_per_unit_kb=3000000
+else
+    units=6 memory_per_unit_kb=2000000
+fi
 
 main() {
     local version key library

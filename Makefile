@@ -25,6 +25,10 @@ LINTERS := shellcheck python3-venv
 # The number of cases of each property test in `make test`. Empty: as many as the test asks for, mostly 256.
 PROPTEST_CASES ?= 32
 
+# `make demo`, `make test` and `make check` share a build with little optimisation. Empty: they use the same build as
+# the tests that judge times or run many cases.
+QUICK_BUILD ?= RUSTC_WORKSPACE_WRAPPER="$(CURDIR)/.ci/quick-rustc.sh"
+
 # Bash would start its own timer, which has the same name, at this value.
 unexport SECONDS
 
@@ -60,14 +64,14 @@ npm: ## build the npm archive of the plugin for Xen Orchestra, in target/npm
 # With --examples, cargo selects the features that the tests need, so `make test` reuses this build.
 # Status 75 means that the machine was too busy for some steps, which the demo has said.
 demo: setup ## run three controllers and nine hosts in the laboratory, and inject failures
-	cargo build --workspace --bin asterismd --bin asterctl --bin asterism-lab --examples --locked
+	$(QUICK_BUILD) cargo build --workspace --bin asterismd --bin asterctl --bin asterism-lab --examples --locked
 	@$(or $(CARGO_TARGET_DIR),target)/debug/asterism-lab demo || { [ $$? = 75 ] && [ -z "$$CI" ]; }
 
 check: lint ## run lint and the tests that need no laboratory
-	PROPTEST_CASES=$(PROPTEST_CASES) .ci/test.sh --quick
+	$(QUICK_BUILD) PROPTEST_CASES=$(PROPTEST_CASES) .ci/test.sh --quick
 
 test: setup ## run the pure tests, the components, and each feature once on real switches; works on a busy machine
-	PROPTEST_CASES=$(PROPTEST_CASES) .ci/test.sh
+	$(QUICK_BUILD) PROPTEST_CASES=$(PROPTEST_CASES) .ci/test.sh
 
 test-lab: setup ## run the other tests on real switches, which judge times and duplicates; needs an idle machine
 	.ci/test.sh --lab
@@ -77,6 +81,7 @@ test-external: lint ## run lint and the tests that need other software: Chromium
 	.ci/test.sh --external
 
 test-all: PROPTEST_CASES =
+test-all: QUICK_BUILD =
 test-all: test ## run these three, the slow tests and 3,000 fixed seeds, as CI does
 	@.ci/setup.sh $(EXTERNAL) $(LINTERS)
 	.ci/test.sh --rest

@@ -89,7 +89,7 @@ fn inside_a_pool_only_the_center_and_the_new_host_flush() {
 }
 
 #[test]
-fn in_stars_of_256_hosts_a_migration_between_pools_writes_to_five() {
+fn slow_in_stars_of_256_hosts_a_migration_between_pools_writes_to_five() {
     let (web, mut world) = (vm(MAC, "web"), world(16, 16, "resilience=dual tunnels=shared"));
     expect![[r#"
         p1/h1 atz0001-h [0, 150, 1150]

@@ -333,7 +333,7 @@ fn the_bridge_avoids_the_keys_of_networks_and_goes_with_the_setting() {
 }
 
 #[test]
-fn a_sick_center_is_found_although_the_paths_of_a_large_cluster_take_turns() {
+fn slow_a_sick_center_is_found_although_the_paths_of_a_large_cluster_take_turns() {
     let mut trial = Trial::dual(&[16; 9]);
     trial.run(20);
     let (all, tested) = (found(&trial.world, None).measured_paths, trial.rounds.last().unwrap().tests.len());

@@ -15,5 +15,5 @@ light=(-C opt-level=0 -C debug-assertions=off -C "passes=$passes")
 [[ $CARGO_PKG_NAME != asterism-firewall && $CARGO_PKG_NAME != asterism-openflow ]] || exec "$@"
 [[ " $* " == *" opt-level="[2z]" "* && " $* " != *" --test "* ]] || exec "$@"
 # A later LLVM may have other names for the passes. The build then only takes longer.
-"$1" "${light[@]}" --crate-type lib --emit obj=- - </dev/null &>/dev/null || exec "$@"
+"$1" "${light[@]}" --crate-name "probe_$$" --crate-type lib --emit obj=- - </dev/null &>/dev/null || exec "$@"
 exec "$@" "${light[@]}"

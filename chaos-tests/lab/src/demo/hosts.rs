@@ -82,8 +82,10 @@ pub(super) fn reboot(testbed: &mut Testbed) -> Result<StepResult> {
     testbed.lab.replug_vms(name)?;
     testbed.wait_until_calm(&before)?;
     let probes = testbed.probes_without(&before, name);
-    let (needed, needless) = testbed.rows_since(&before, |host| host == name)?;
     let took = back.elapsed().saturating_sub(super::testbed::CALM);
+    // The host may have chosen its standby. The leader then drains that tunnel for a moment.
+    testbed.lab.wait_until_steered(BLUE)?;
+    let (needed, needless) = testbed.rows_since(&before, |host| host == name)?;
     Ok(StepResult::new(&probes)
         .nothing_lost()
         .no_row_changed(&needless)

@@ -57,7 +57,7 @@ fn idle_vms_are_reached_because_of_a_flush() {
     for (seed, options, without_flush) in [
         (1798722175413831, without_sites(), Breakage::ConversionsUnflushed),
         (9, without_sites(), Breakage::StarsUnflushed),
-        (2, own_tunnels(), Breakage::GatewaysUnflushed),
+        (8, own_tunnels(), Breakage::GatewaysUnflushed),
         (9, Options::default(), Breakage::MemberEndsUnflushed),
         (9, Options::default(), Breakage::TrunksUnflushed),
         (15, Options::default(), Breakage::MeshesUnflushed),

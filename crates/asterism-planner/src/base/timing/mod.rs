@@ -60,6 +60,10 @@ pub const BOND_STEP: Duration = secs(5);
 /// How long a switch can learn an old path again, from packets that it has yet to count. Flushes wait for
 /// this, and pairs of idle VMs are disconnected meanwhile.
 pub const RELEARNING: Duration = ms(150);
+/// How long relearning usually lasts when a bond leaves a working tunnel. The bond's announcements make the
+/// switches count their packets at once, which takes up to 30 ms. A flush after this time ends most pauses of
+/// a planned move. The one after [`RELEARNING`] follows for slower switches.
+pub const RELEARNING_AFTER_DRAIN: Duration = ms(40);
 /// The time until a second flush, which corrects what slow switches have learned during the first.
 pub const SECOND_FLUSH: Duration = secs(1);
 /// How long a switch keeps an address that sends nothing (schema: `Bridge.other_config:mac-aging-time`).

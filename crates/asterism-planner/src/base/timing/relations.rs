@@ -43,6 +43,7 @@ const _: () = {
     within(&[FlapDamping::longest(BOND_HOLD)], FLAP_MEMORY, "damping would forget a link that it holds");
 
     within(&[PACKETS_COUNTED], RELEARNING, "switches would learn flushed addresses again");
+    within(&[RELEARNING_AFTER_DRAIN], RELEARNING, "a planned move would be flushed later than a failure");
     within(&[RELEARNING, REVALIDATION], settle, "a move would continue while switches have old paths");
     within(&[REVALIDATION], SECOND_FLUSH, "slow switches would learn old paths after both flushes");
     within(&[SECOND_FLUSH, RELEARNING], BEACONS_LATEST, "beacons would precede the second announcement");

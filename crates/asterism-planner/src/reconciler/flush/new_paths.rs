@@ -76,6 +76,10 @@ struct Forwarding {
 /// How long the flush for the change between two pictures waits. `None` if the host has no new path.
 fn delay_of_flush(before: View<'_>, after: View<'_>) -> Option<Duration> {
     let has_switched = bond_member(after).is_some_and(|member| bond_member(before) != Some(member));
+    let is_old_uplink_alive = matches!(bond_member(before), Some(Member::Tunnel(peer)) if after.lives(peer));
+    if has_switched && is_old_uplink_alive {
+        return Some(timing::RELEARNING_AFTER_DRAIN);
+    }
     if has_switched || has_new_way_to_vlan(before, after) {
         return Some(timing::RELEARNING);
     }

@@ -76,6 +76,14 @@ impl<'a> View<'a> {
         self.active() == Some(Member::Tunnel(peer)) && self.link(peer).is_some()
     }
 
+    /// The peers of the tunnels that the host forwards through: those of plain ports, and the member that its
+    /// bond uses.
+    pub fn used_peers(self) -> impl Iterator<Item = HostId> {
+        self.ports().flat_map(move |port| {
+            self.members(port).filter(move |peer| port.members() == 1 || self.sends_by(*peer))
+        })
+    }
+
     /// The other peers to which the bond that uses the tunnel to `peer` could switch.
     pub fn alternatives(self, peer: HostId) -> impl Iterator<Item = HostId> {
         let bond = self.port_to(peer).filter(|_| self.sends_by(peer));

@@ -46,7 +46,7 @@ impl Reconciler {
             // What the host may have now.
             let mut target = targets.part(host, networks(state, host, &scope).into_iter());
             let leaving = keep_used_tunnels(lanes, &targets, &picture, &mut target);
-            let mut withheld = withholding.withhold(lanes, host, &mut target);
+            let mut withheld = withholding.withhold(lanes, &picture, &mut target);
             let orders = bonds.orders(&picture, &target, &leaving);
             let steered = orders.drain(&mut target);
             let changing_bfd = step_bfd_addresses(lanes, &picture, &mut target);

@@ -11,7 +11,7 @@ use asterism_testkit::{World, oracle::Groups};
 const NETWORK: NetworkId = NetworkId(1);
 
 /// A dual network at rest, over pools of these sizes.
-fn world(pools: &[u32]) -> World {
+pub(super) fn world(pools: &[u32]) -> World {
     let mut script = String::new();
     for (pool, hosts) in (1..).zip(pools) {
         script.push_str(&format!("pool p{pool}\n"));

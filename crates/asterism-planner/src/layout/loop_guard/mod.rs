@@ -154,6 +154,10 @@ pub enum Want {
     Lead,
     /// An existing tunnel that works or may work: frames arrive over it, or its peer answers.
     Keep,
+    /// An existing tunnel that works, and that the host does not forward through: an idle member of its bond,
+    /// or a tunnel that only its switch may still have. A new root has such a tunnel to the old root's
+    /// standby, and must keep the one to the old root instead.
+    Idle,
     /// A new tunnel whose peer answers.
     Link,
     /// An existing tunnel without traffic whose peer does not answer. It is removed if it prevents a link.
@@ -344,7 +348,9 @@ impl Ledger {
             return BTreeSet::new();
         }
         let are_linked = wants.iter().all(|(peer, want)| match want {
-            Want::Lead | Want::Keep | Want::Link => !self.is_known(*peer) || hosts.may_have(*peer, host),
+            Want::Lead | Want::Keep | Want::Idle | Want::Link => {
+                !self.is_known(*peer) || hosts.may_have(*peer, host)
+            }
             Want::Spare | Want::Prepare => true,
         });
         // An existing tunnel is removed only if this makes room for a working link.
@@ -367,7 +373,7 @@ impl Ledger {
             let is_granted = !may_close_loop
                 && !is_in_existing_loop
                 && match want {
-                    Want::Lead | Want::Keep => true,
+                    Want::Lead | Want::Keep | Want::Idle => true,
                     Want::Spare => {
                         !(makes_room && may_return_to_granted(&|one, other| wanted.separates(one, other)))
                     }

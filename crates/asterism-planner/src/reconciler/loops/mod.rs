@@ -15,6 +15,7 @@ use super::{
 };
 use crate::{
     base::scope::Scope,
+    evidence::{View, picture::Picture},
     layout::loop_guard::{Layout, Layouts, Ledger, Peers, Want, Within},
 };
 
@@ -40,8 +41,8 @@ impl Withholding {
     }
 
     /// Removes from the target the tunnels that must wait for other hosts.
-    pub fn withhold(&self, lanes: &Lanes, host: HostId, target: &mut HostTarget) -> Peers {
-        let mut withheld = Peers::new();
+    pub fn withhold(&self, lanes: &Lanes, picture: &Picture, target: &mut HostTarget) -> Peers {
+        let (host, mut withheld) = (target.host, Peers::new());
         for bridge in target.bridges.values_mut() {
             let network = bridge.network;
             let wanted = layout(bridge);
@@ -50,12 +51,13 @@ impl Withholding {
                 continue;
             }
             let ledger = self.ledger.within(network);
+            let used = BTreeSet::from_iter(View { picture, network }.used_peers());
             let tunnels = bridge
                 .ports
                 .values()
                 .flat_map(|port| port.tunnels.iter().map(move |tunnel| (port.role, tunnel.peer)));
             let wants: BTreeMap<HostId, Want> =
-                tunnels.map(|(role, peer)| (peer, want(lanes, ledger, host, role, peer))).collect();
+                tunnels.map(|(role, peer)| (peer, want(lanes, ledger, host, &used, role, peer))).collect();
             let mut waiting = self.ledger.withheld(network, host, &wanted, &wants);
             if self.stalemates.contains(&network) {
                 let can_wait = wants.iter().filter(|(_, want)| **want >= Want::Spare);
@@ -198,13 +200,22 @@ impl Withholding {
     }
 }
 
-/// The priority of the host's tunnel to `peer`, in case not all tunnels can be permitted.
-fn want(lanes: &Lanes, ledger: Within<'_>, host: HostId, role: PortRole, peer: HostId) -> Want {
+/// The priority of the host's tunnel to `peer`, in case not all tunnels can be permitted. `used` has the
+/// peers of the tunnels that the host forwards through.
+fn want(
+    lanes: &Lanes,
+    ledger: Within<'_>,
+    host: HostId,
+    used: &BTreeSet<HostId>,
+    role: PortRole,
+    peer: HostId,
+) -> Want {
     let answers = lanes.is_responsive(peer);
     let works = || answers || lanes.get(host).is_some_and(|lane| lane.is_up(peer));
     match ledger.has(host, peer) {
         true if works() => match role {
             PortRole::Uplink => Want::Lead,
+            PortRole::Downlink if !used.contains(&peer) => Want::Idle,
             PortRole::Downlink | PortRole::Direct | PortRole::Probe | PortRole::Carrier => Want::Keep,
         },
         true => Want::Spare,

@@ -166,8 +166,18 @@ impl Flushes {
 
     /// Schedules the first flush for a change. If that comes while switches can still learn the old port
     /// again, a further flush follows after that time.
-    fn schedule_rounds(&mut self, network: NetworkId, change: ForwardingChange, delay: Duration, now: Tick) {
+    fn schedule_rounds(
+        &mut self,
+        network: NetworkId,
+        change: ForwardingChange,
+        mut delay: Duration,
+        now: Tick,
+    ) {
         let trigger = |round| Trigger { network, cause: FlushCause::Change(change, round) };
+        if change == ForwardingChange::NewPath && delay < timing::RELEARNING {
+            self.schedule(trigger(FlushRound::AfterDrain), TriggerState::DueAt(now + delay));
+            delay = timing::RELEARNING;
+        }
         let first = trigger(FlushRound::AfterFirstChange);
         self.schedule(first, TriggerState::DueAt(now + delay));
         let relearned = TriggerState::DueAt(now + timing::RELEARNING);

@@ -196,6 +196,27 @@ fn a_second_change_gets_its_own_flush_and_does_not_postpone_the_first() {
     assert_eq!((counts, flushes(&mut world, 100)), ([0, 1], 1));
 }
 
+/// Bonds leave the root. Its tunnels fail 60 and 90 ms later, and the flush after 150 ms still comes.
+#[test]
+fn the_early_flush_after_a_drain_postpones_no_other() {
+    let mut world = world_with_two_leaves();
+    world.operate("move n p/h2");
+    while world.active_uplink(NetworkId(1), LEAF) == Some(ROOT) {
+        run(&mut world, 10);
+    }
+    let flushes_of_leaf = |world: &mut World, milliseconds| {
+        let before = world.hosts[&OTHER_LEAF].flush_writes;
+        run(world, milliseconds);
+        world.hosts[&OTHER_LEAF].flush_writes - before
+    };
+    assert_eq!([20, 40].map(|milliseconds| flushes_of_leaf(&mut world, milliseconds)), [0, 1]);
+    let counts = [LEAF, OTHER_LEAF].map(|leaf| {
+        world.set_link_cut(leaf, ROOT, true);
+        flushes_of_leaf(&mut world, 30)
+    });
+    assert_eq!((counts, flushes_of_leaf(&mut world, 40)), ([0, 0], 1));
+}
+
 #[test]
 fn a_new_leader_flushes_once_and_only_networks_with_vms() {
     let mut world = world_with_two_leaves();

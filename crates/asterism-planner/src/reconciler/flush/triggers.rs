@@ -57,9 +57,12 @@ pub enum FlushCause {
     BeaconRuns(HostId),
 }
 
-/// One of up to three flushes for a series of equal changes.
+/// One of up to four flushes for a series of equal changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FlushRound {
+    /// An additional flush, [`timing::RELEARNING_AFTER_DRAIN`] after a bond has left a working tunnel. It may
+    /// be too early, so the other rounds keep their times.
+    AfterDrain,
     /// The flush for the first change of the series. Further changes can't postpone it.
     AfterFirstChange,
     /// A further flush, if the first one comes so soon after the last change that switches can learn the old
@@ -136,15 +139,16 @@ impl FlushCause {
             }
             Self::Change(_, FlushRound::Repetition) => Vec::from_iter(beacons(timing::RELEARNING)),
             Self::Unreported { .. } => vec![(self, TriggerState::Fired)],
-            Self::IdleVms | Self::BeaconRuns(_) => Vec::new(),
+            Self::Change(_, FlushRound::AfterDrain) | Self::IdleVms | Self::BeaconRuns(_) => Vec::new(),
         }
     }
 
     pub fn wait(self, until: Option<Tick>) -> Wait {
         let what = match self {
-            Self::Change(ForwardingChange::NewPath, FlushRound::AfterFirstChange) => {
-                "a flush of MAC addresses, since a path has changed"
-            }
+            Self::Change(
+                ForwardingChange::NewPath,
+                FlushRound::AfterDrain | FlushRound::AfterFirstChange,
+            ) => "a flush of MAC addresses, since a path has changed",
             Self::Change(ForwardingChange::NewPath, FlushRound::AfterLastChange | FlushRound::Repetition) => {
                 "a further flush of MAC addresses"
             }

@@ -22,7 +22,9 @@ main() {
     assert_no_clear_text
     report "an encrypted mesh and a plain one connect all pairs directly"
 
-    report "a host disconnected: a gap of $(gap_during 5 101 a d ip link set to-b down) ms for others"
+    local gap
+    gap=$(gap_during 5 101 a d ip link set to-b down)
+    report "a host disconnected: a gap of $gap ms for others"
     wait_for_other_pairs b
     ip link set to-b up
     wait_for_all_pairs

@@ -18,11 +18,12 @@ main() {
     wait_for_all_pairs
     report "four hosts and three controllers: all pairs are connected over VXLAN and over GRE"
 
-    local rows leader root other
+    local rows leader root other gap
     rows=$(tunnels)
     no_tunnel_is_left && { echo "found no tunnels"; exit 1; }
     leader=$(asterctl leader show -o json | sed -n 's/.*"node": *\([0-9]*\).*/\1/p')
-    report "the leader killed: a gap of $(gap_during 15 101 a d kill -KILL "${controller_pids[$leader]}") ms"
+    gap=$(gap_during 15 101 a d kill -KILL "${controller_pids[$leader]}")
+    report "the leader killed: a gap of $gap ms"
     within 60 asterctl network list >/dev/null
     [ "$(tunnels)" = "$rows" ] || { echo "the new leader recreated tunnels"; exit 1; }
     report "a new leader took over, and no tunnel changed"
@@ -56,17 +57,19 @@ main() {
 
 # measure_move WHAT ARGUMENTS...: measures the effect of a planned change on a pair of VMs in both networks.
 measure_move() {
-    local what=$1
+    local what=$1 gap
     shift
-    report "$what: a gap of $(gap_during 15 101 a d asterctl "$@") ms"
+    gap=$(gap_during 15 101 a d asterctl "$@")
+    report "$what: a gap of $gap ms"
     wait_for_all_pairs
 }
 
 # measure_failure ROOT: powers the root off, measures the effect on other hosts, and restarts it.
 measure_failure() {
-    local name others=()
+    local name gap others=()
     for name in "${hosts[@]}"; do [ "$name" = "$1" ] || others+=("$name"); done
-    report "the root without power: a gap of $(gap_during 15 101 "${others[0]}" "${others[2]}" off "$1") ms for others"
+    gap=$(gap_during 15 101 "${others[0]}" "${others[2]}" off "$1")
+    report "the root without power: a gap of $gap ms for others"
     host "$1" "$(cat "/tmp/hosts/$1/number")"
     vms
     wait_for_all_pairs

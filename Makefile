@@ -121,15 +121,15 @@ fmt: ## format all code
 
 e2e-kernel: build ## test plain and encrypted networks, gateways, firewalls and subnets on the kernel datapath, in an emulated machine: make e2e-kernel IKE=libreswan TIMES=10
 	@.ci/setup.sh $(EMULATION)
-	chaos-tests/kernel/run.sh plain
-	chaos-tests/kernel/run.sh failover strongswan $(or $(TIMES),4)
-	chaos-tests/kernel/run.sh gateway
 	chaos-tests/kernel/run.sh firewall
 	chaos-tests/kernel/run.sh addresses
 	chaos-tests/kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
 	chaos-tests/kernel/run.sh mesh $(or $(IKE),strongswan)
 	chaos-tests/kernel/run.sh shared $(or $(IKE),strongswan)
 	chaos-tests/kernel/run.sh options $(or $(IKE),strongswan)
+	chaos-tests/kernel/run.sh plain
+	chaos-tests/kernel/run.sh failover strongswan $(or $(TIMES),4)
+	chaos-tests/kernel/run.sh gateway
 
 bench: setup ## measure everything (hours); ONLY=overview gives the figures of BENCHMARKS, and docs/internals/MEASURING.md lists the other sections
 	.ci/bench.sh $(ONLY)

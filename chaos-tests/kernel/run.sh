@@ -19,9 +19,10 @@ cd "$(dirname "$0")/../.."
 test=${1:-} ike=${2:-strongswan} times=${3:-1}
 limit_s=$((1800 + times * 300))
 case $test in
-    # CI runs them in the time that other work leaves. That must not change their own times, and can take an hour.
-    features | failover) export ASTERISM_MACHINE_CLOCK=instructions; limit_s=$((limit_s + 3600)) ;;
-    plain | gateway | firewall | addresses | encrypted | mesh | shared | options | shapes | sick | many) ;;
+    # These judge times, or run in the time that other work of CI leaves, which can take an hour. With the real clock,
+    # their results would depend on the speed of the emulator.
+    features | failover | plain | gateway) export ASTERISM_MACHINE_CLOCK=instructions; limit_s=$((limit_s + 3600)) ;;
+    firewall | addresses | encrypted | mesh | shared | options | shapes | sick | many) ;;
     *) echo "run.sh: \`$test\` is not a test; expected features, failover, plain, gateway, firewall, addresses, encrypted, mesh, shared, options, shapes, sick or many" >&2; exit 2 ;;
 esac
 case $ike in

@@ -1,14 +1,12 @@
 #!/bin/bash
 # Judges how long a server that only answers is unreachable when a star-center or the root dies without a controller.
 # The hosts have the default settings of Open vSwitch, as in an XCP-ng pool, and get only what the leader writes.
-# The sourced files define `controller_pids`, and read `networks`, `common_options` and `ping_interval_s`.
+# The sourced files define `controller_pids` and the limits, and read `networks`, `common_options` and `ping_interval_s`.
 # shellcheck source=/dev/null disable=SC2034,SC2154
 set -euo pipefail
 trap '[ $? = 0 ] || print_diagnostics' EXIT
 . /share/networks.sh
 
-# FAILURES promises this.
-limit_ms=500
 # The gap between two answers is longer than the outage, by up to two intervals.
 ping_interval_s=0.02
 networks=("red 101" "blue 102 --tunnels shared")
@@ -24,7 +22,7 @@ main() {
     pin_neighbour b d
     pin_neighbour d b
 
-    local round gap gaps=() missed=0 centers=(c a) servers=(d d b b) callers=(b b d d)
+    local round gap gaps=() centers=(c a) servers=(d d b b) callers=(b b d d)
     for ((round = 0; round < $(cat /share/times); round++)); do
         local center=${centers[round % 2]} server=${servers[round % 4]} vni=$((101 + (round + round / 4) % 2))
         within 300 is_calm
@@ -34,15 +32,15 @@ main() {
         # The outcome depends on when the switches last counted their packets.
         sleep "0.$((round * 7 % 10))"
         gap=$(gap_during 2 $vni "${callers[round % 4]}" "$server" ip link set "to-$center" nomaster)
-        report "center $center dies: a gap of $gap ms to the server on $server, in network $((vni - 100))"
+        judge_gap "center $center dies, for the server on $server in network $((vni - 100))" "$gap" "$failover_limit_ms"
         gaps+=("$gap")
-        ((gap > 0 && gap < limit_ms)) || missed=$((missed + 1))
         ip link set "to-$center" master underlay
         start_controller 1
     done
-    echo "a server that only answers, without a controller: $(summarise "${gaps[@]}"); $missed not within $limit_ms ms"
+    echo "a server that only answers, without a controller: $(summarise "${gaps[@]}");" \
+        "$missed_promises not within $failover_limit_ms ms"
     trap - EXIT
-    [ $missed = 0 ]
+    [ "$missed_promises" = 0 ]
 }
 
 # pin_neighbour HOST PEER: an ARP request would repair the switches' tables by chance.

@@ -1,6 +1,5 @@
 #!/bin/bash
-# Tests the failures of a gateway on the kernel datapath.
-# Times come from an emulated CPU, so they are reported but not checked.
+# Tests the failures of a gateway on the kernel datapath. Each pause of traffic must keep its promised limit.
 # shellcheck disable=SC1091,SC2034,SC2154
 set -euo pipefail
 trap '[ $? = 0 ] || print_diagnostics' EXIT
@@ -8,7 +7,10 @@ trap '[ $? = 0 ] || print_diagnostics' EXIT
 . /share/site.sh
 
 networks=("red 101 --gateway p1:br1,vlan=120 --yes")
-unreachable=0
+# The promises of docs/internals/FAILURE-LIMITS.md for a gateway.
+move_limit_ms=500
+failover_limit_ms=700
+lost_vlan_limit_ms=2500
 
 main() {
     create_site
@@ -26,14 +28,14 @@ main() {
         try "standby without power" off boot standby
     done
     leader=with
-    try "root without carrier" lose_carrier restore_carrier root
+    try "root without carrier" lose_carrier restore_carrier root $lost_vlan_limit_ms
     settle
     cp "/tmp/hosts/$root/conf.db" backup.db
-    try "planned exchange" promote true standby
+    try "planned exchange" promote true standby $move_limit_ms
     leader=without
     try "former root with its old database" restore true standby
     move_silent_addresses
-    [ $unreachable = 0 ]
+    [ "$missed_promises" = 0 ]
 }
 
 # Host d has 500 addresses that send one frame each. Only announcements can move them to the standby.
@@ -48,7 +50,7 @@ for number in range(500):
     time.sleep(0.1)
 END
     # An emulated switch can't revalidate a hundred flows for each new address.
-    local name known
+    local name known relearned
     for name in "${hosts[@]}"; do at "$name" ovs-vsctl set Open_vSwitch . other_config:max-idle=1000; done
     at d "python3 /tmp/silent.py"
     # Learning may overload the emulated switches, and move the roles.
@@ -56,12 +58,14 @@ END
     known=$(learned_at "$root")
     unplug "$root"
     sleep 20
-    report "root cut off: the site had $known of 500 silent addresses there, and relearned $(learned_at "$standby")"
+    relearned=$(learned_at "$standby")
+    report "root cut off: the site had $known of 500 silent addresses there, and relearned $relearned"
+    ((known == 500 && relearned == 500)) || miss_promise "the site must learn all addresses"
 }
 
 learned_at() { bridge fdb show dev "site-$1" | grep -c '^02:aa:00:00' || true; }
 
-# try WHAT FAULT REPAIR ROLE: both commands get the host with that role.
+# try WHAT FAULT REPAIR ROLE [LIMIT_MS]: both commands get the host with that role.
 try() {
     settle
     local host=${!4} pings gap
@@ -77,7 +81,7 @@ try() {
     "$3" "$host"
     check_quiet
     [ "$leader" = with ] || start_controller 1
-    report "$1, $leader a controller: a gap of $gap ms, no loop"
+    judge_gap "$1, $leader a controller" "$gap" "${5:-$failover_limit_ms}"
 }
 
 # Waits until the standby could take over and all VMs answer. Sets `root` and `standby`.
@@ -95,8 +99,8 @@ settle() {
 check_reached() {
     ! ping -c 1 -w 20 "192.168.101.$1" >/dev/null || return 0
     local mac name
-    unreachable=1 mac=$(ip neigh show "192.168.101.$1" dev office | awk '{ print $3 }')
-    report "FAILED: VM $1 is unreachable; the site has $(bridge fdb show br site | grep "$mac")"
+    mac=$(ip neigh show "192.168.101.$1" dev office | awk '{ print $3 }')
+    miss_promise "VM $1 is unreachable; the site has $(bridge fdb show br site | grep "$mac")"
     for name in "${hosts[@]}"; do
         echo "$name: $(at "$name" ovs-appctl -T 3 fdb/show ast1 | grep "$mac")"
     done

@@ -168,6 +168,22 @@ longest_gap() {
         END { if (first + seconds - last > gap) gap = first + seconds - last; printf "%d", gap * 1000 }'
 }
 
+# The promises of docs/internals/FAILURE-LIMITS.md: the longest pause of traffic without a failure, and after one.
+move_limit_ms=250
+failover_limit_ms=500
+missed_promises=0
+
+# judge_gap WHAT GAP_MS LIMIT_MS: the test goes on after a long gap, and must check `missed_promises` at its end.
+judge_gap() {
+    report "$1: a gap of $2 ms"
+    (($2 > 0 && $2 < $3)) || miss_promise "the limit is $3 ms"
+}
+
+miss_promise() {
+    report "FAILED: $1"
+    missed_promises=$((missed_promises + 1))
+}
+
 # summarise MS...: median and worst.
 summarise() {
     printf '%s\n' "$@" | sort -n | awk '

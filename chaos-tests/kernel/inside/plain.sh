@@ -1,6 +1,6 @@
 #!/bin/bash
-# Tests host failures and planned moves of plain networks on the kernel datapath, which real hosts use. Times come from
-# an emulated CPU, so they are reported but not checked.
+# Tests host failures and planned moves of plain networks on the kernel datapath, which real hosts use. Each pause of
+# traffic must keep its promised limit.
 set -euo pipefail
 trap '[ $? = 0 ] || print_diagnostics' EXIT
 . /share/networks.sh
@@ -23,7 +23,7 @@ main() {
     no_tunnel_is_left && { echo "found no tunnels"; exit 1; }
     leader=$(asterctl leader show -o json | sed -n 's/.*"node": *\([0-9]*\).*/\1/p')
     gap=$(gap_during 15 101 a d kill -KILL "${controller_pids[$leader]}")
-    report "the leader killed: a gap of $gap ms"
+    judge_gap "the leader killed" "$gap" "$move_limit_ms"
     within 60 asterctl network list >/dev/null
     [ "$(tunnels)" = "$rows" ] || { echo "the new leader recreated tunnels"; exit 1; }
     report "a new leader took over, and no tunnel changed"
@@ -53,6 +53,7 @@ main() {
     delete_networks
     within 60 no_tunnel_is_left
     report "the networks are deleted, and no tunnel is left"
+    [ "$missed_promises" = 0 ]
 }
 
 # measure_move WHAT ARGUMENTS...: measures the effect of a planned change on a pair of VMs in both networks.
@@ -60,7 +61,7 @@ measure_move() {
     local what=$1 gap
     shift
     gap=$(gap_during 15 101 a d asterctl "$@")
-    report "$what: a gap of $gap ms"
+    judge_gap "$what" "$gap" "$move_limit_ms"
     wait_for_all_pairs
 }
 
@@ -69,7 +70,7 @@ measure_failure() {
     local name gap others=()
     for name in "${hosts[@]}"; do [ "$name" = "$1" ] || others+=("$name"); done
     gap=$(gap_during 15 101 "${others[0]}" "${others[2]}" off "$1")
-    report "the root without power: a gap of $gap ms for others"
+    judge_gap "the root without power, for other hosts" "$gap" "$failover_limit_ms"
     host "$1" "$(cat "/tmp/hosts/$1/number")"
     vms
     wait_for_all_pairs

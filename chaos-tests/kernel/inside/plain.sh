@@ -6,6 +6,8 @@ trap '[ $? = 0 ] || print_diagnostics' EXIT
 . /share/networks.sh
 . /share/ipv6.sh
 
+# The gap between two answers is longer than the outage, by up to two intervals.
+ping_interval_s=0.02
 networks=(
     "red 101"
     "green 102 --encapsulation gre"

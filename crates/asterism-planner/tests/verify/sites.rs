@@ -292,3 +292,26 @@ fn a_busy_center_is_not_a_lossy_link() {
     assert_eq!(Vec::from_iter(state.hosts().values().map(|host| host.min_bfd_ms)), [0, 0, 0, 300, 0, 0]);
     assert_eq!(state.lossy_links().count(), 0);
 }
+
+/// The returning host reports its tunnels as down, and soon afterwards as up. That is no brief outage.
+#[test]
+fn hosts_that_return_from_long_outages_slow_no_bfd() {
+    for hosts in 1..=3 {
+        for host in [HostId(1), HostId(hosts + 1)] {
+            let mut sites = Sites::new(2, hosts, "resilience=dual");
+            for _ in 0..4 {
+                sites.world.set_reachable(host, false);
+                sites.world.set_cut(host, true);
+                sites.pass(8000);
+                sites.world.set_reachable(host, true);
+                sites.pass(1000);
+                sites.world.set_cut(host, false);
+                sites.pass(8000);
+            }
+            let state = sites.world.state();
+            assert_eq!(state.lossy_links().count(), 0, "{host} of {hosts}");
+            assert!(state.hosts().values().all(|host| host.min_bfd_ms == 0), "{host} of {hosts}");
+            assert!(!sites.world.leader().reconciler.evidence().interruptions.concerns(NETWORK));
+        }
+    }
+}

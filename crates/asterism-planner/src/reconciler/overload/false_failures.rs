@@ -16,7 +16,7 @@ use asterism_model::{FeatureLevel, HostId, NetworkState, PoolLink};
 
 use crate::{
     base::{tick::Tick, timing},
-    evidence::{Interruption, TunnelEvidence, paths::PathTable},
+    evidence::{Interruption, SessionEvidence, TunnelEvidence, paths::PathTable},
     reconciler::{base::Context, hosts::Lanes},
 };
 
@@ -129,6 +129,9 @@ impl FailureBlame<'_> {
 
 /// Whether a tunnel was down briefly and by itself. New ports, addresses and keys interrupt it too, and so
 /// does any change of its BFD settings while the session starts.
+///
+/// Only a host that the leader was watching can tell. One that has just returned reports only the end of its
+/// outage, however long that was. Its peers have seen all of it.
 pub fn is_false_failure(
     context: &Context,
     lanes: &Lanes,
@@ -142,7 +145,12 @@ pub fn is_false_failure(
         end.is_some_and(|end| end.configured + timing::BOND_START < down.since)
             && rekeyed.is_none_or(|since| since + context.settings.timeouts.agreement < now)
     };
-    now.since(down.since) <= timing::FALSE_ALARM
+    let was_watched = match lanes.get(host).map(|lane| &lane.evidence().session) {
+        Some(SessionEvidence::Up { since }) => *since + timing::BOND_START < down.since,
+        Some(SessionEvidence::Awaited { .. } | SessionEvidence::Down { .. }) | None => false,
+    };
+    was_watched
+        && now.since(down.since) <= timing::FALSE_ALARM
         && is_unchanged(host, down.peer)
         && is_unchanged(down.peer, host)
 }

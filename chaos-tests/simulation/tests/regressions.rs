@@ -221,3 +221,10 @@ fn a_host_that_is_restored_while_its_removal_commits_may_keep_a_bridge() {
     let seed = 2813062862;
     assert_kept_with_few_vms(seed, plan_of(seed, &without_sites()), &["RemoveHost", " restore "]);
 }
+
+/// The dead root's session has not ended yet, and its last picture shows the VM.
+#[test]
+fn a_vm_that_is_restarted_right_after_its_root_was_replaced_gets_a_beacon() {
+    let cause = ["cause: Dead", "vm5 of n2 gets a port on p1/h2", "sends a beacon for vm5 of n2"];
+    assert_kept_with_only(1799217896989222, &[1, 2], &cause);
+}

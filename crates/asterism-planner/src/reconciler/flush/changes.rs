@@ -11,7 +11,7 @@ use asterism_model::{
 
 use super::{
     beacons,
-    jobs::{FlushJob, addresses, gateway_host},
+    jobs::{FlushJob, addresses, gateway_host, may_be_frozen},
     moved_vms::VmPorts,
 };
 use crate::{evidence::View, reconciler::hosts::Lanes, rows::diff::Difference};
@@ -66,10 +66,12 @@ pub fn add(
         FlushJob::Beacon { host, network: member, mac } => {
             // The VM may have another path by now, or be on the VLAN itself.
             let exit_of = |host| gateway_host(lanes, network, host);
+            // A VM that migrates has two ports, and may run at either. A host that has just failed still
+            // shows the port of a VM that was restarted elsewhere.
+            let places = vm_ports.hosts_with(*member, mac).filter(|it| !may_be_frozen(lanes, network, *it));
             let is_below = exit_of(*host) == Some(difference.diff.host)
                 && addresses(lanes, *host, |it| it == *member).any(|(_, address)| address == mac)
-                // A VM that migrates has two ports, and may run at either.
-                && vm_ports.hosts_with(*member, mac).filter_map(exit_of).all(|it| it == difference.diff.host);
+                && places.filter_map(exit_of).all(|it| it == difference.diff.host);
             record(is_below && beacons::start(view, *member, mac, &mut difference.diff), network, difference)
         }
     }

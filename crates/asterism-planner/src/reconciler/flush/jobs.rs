@@ -142,12 +142,15 @@ fn behind_gateway(state: &NetworkState, network: NetworkId) -> Vec<HostId> {
     hosts.into_iter().map(|host| host.id).collect()
 }
 
-/// Whether a peer has lost a tunnel that the host still shows as up. A frozen switch would announce when it
-/// resumes, just as it learns outdated addresses from its last packets.
+/// Whether the host still shows a tunnel as up, although its peer has lost it or the host was judged dead. A
+/// frozen switch would announce when it resumes, just as it learns outdated addresses from its last packets.
 pub fn may_be_frozen(lanes: &Lanes, network: NetworkId, host: HostId) -> bool {
     let far_end = |peer| lanes.picture(peer)?.tunnels().get(network, host);
+    // The election that follows the verdict replaces the peers' ends.
+    let is_given_up = lanes.get(host).is_some_and(|lane| lane.evidence().given_up.is_some());
+    let is_lost = |peer| is_given_up || far_end(peer).is_some_and(TunnelEvidence::is_down);
     let mut tunnels = lanes.picture(host).into_iter().flat_map(|picture| picture.tunnels().of(network));
-    tunnels.any(|near| near.state == BfdState::Up && far_end(near.peer).is_some_and(TunnelEvidence::is_down))
+    tunnels.any(|near| near.state == BfdState::Up && is_lost(near.peer))
 }
 
 /// The host through whose patch the frames of `host` reach the VLAN. `None` if a host on the way does not

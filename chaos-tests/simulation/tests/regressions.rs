@@ -228,3 +228,10 @@ fn a_vm_that_is_restarted_right_after_its_root_was_replaced_gets_a_beacon() {
     let cause = ["cause: Dead", "vm5 of n2 gets a port on p1/h2", "sends a beacon for vm5 of n2"];
     assert_kept_with_only(1799217896989222, &[1, 2], &cause);
 }
+
+/// The higher limit ends the blame, and the host's paths lose their results until the next test.
+#[test]
+fn a_host_whose_limit_rises_but_stays_too_low_never_passes_verify() {
+    let cause = ["RecordSickness", "largest: 662", "largest: 1035"];
+    assert_kept_with_only(1799245944166606, &[0, 1, 2, 6, 7, 8, 10, 11, 12], &cause);
+}

@@ -71,7 +71,7 @@ pub enum Culprit {
 
 impl PathTable {
     /// Decides anew which hosts are sick or suspected, and what is to blame for each remaining fault.
-    pub(super) fn assign_blame(&mut self, state: &NetworkState) {
+    pub(super) fn assign_blame(&mut self, state: &NetworkState, now: Tick) {
         let paths = self.paths.iter().take(if self.is_troubled() { usize::MAX } else { 0 });
         let comparison = PathComparison::of(state, paths.map(|(pair, path)| (*pair, &path.history)));
         let mut sick = BTreeMap::new();
@@ -98,7 +98,7 @@ impl PathTable {
             .filter(|end| comparison.is_suspect(*end, is_unexplained))
             .collect();
         for end in Vec::from_iter(self.sick.keys().copied().filter(|end| !sick.contains_key(end))) {
-            self.drop_blame(end);
+            self.drop_blame(end, now);
         }
         self.sick = sick;
         self.paths.iter_mut().for_each(|(pair, path)| path.culprit = culprits.get(pair).copied());
@@ -106,11 +106,11 @@ impl PathTable {
 
     /// Stops blaming a host, since one of its paths has healed. Its record ends too, unless packets are still
     /// lost: a port can have a second defect, and further tests must then decide.
-    pub(super) fn recover(&mut self, end: End) {
+    pub(super) fn recover(&mut self, end: End, now: Tick) {
         if self.sick.contains_key(&end) && self.loses_nothing(end) {
             self.healed.insert(end);
         }
-        self.drop_blame(end);
+        self.drop_blame(end, now);
     }
 
     fn loses_nothing(&self, end: End) -> bool {
@@ -118,13 +118,15 @@ impl PathTable {
     }
 
     /// Stops blaming a host. Its paths lose their history, so that their old losses blame nobody else.
-    fn drop_blame(&mut self, end: End) {
+    /// They may still have a fault, so `verify` waits for their next result.
+    fn drop_blame(&mut self, end: End, now: Tick) {
         if self.sick.remove(&end).is_none() {
             return;
         }
         for (pair, path) in self.paths.iter_mut().filter(|(pair, _)| pair.contains(&end)) {
             if !pair.iter().any(|end| self.sick.contains_key(end)) {
                 path.history = PathHistory::default();
+                path.asked_at = Some(now);
             }
         }
     }

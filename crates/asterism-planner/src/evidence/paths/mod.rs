@@ -130,7 +130,7 @@ pub struct MeasuredPath {
     /// The payload of that owner's largest frames, which is the full size in tests.
     size: u16,
     is_encrypted: bool,
-    /// Since when a change or a move needs a new result.
+    /// Since when a change, a move or the end of a blame needs a new result.
     asked_at: Option<Tick>,
     tested_at: Option<Tick>,
     /// The number of tests in a row in which a direction had no packet at all.
@@ -248,7 +248,7 @@ impl PathTable {
         let doubts = |it: &Self| (it.suspects.clone(), it.records.clone(), it.stalling.clone());
         let before = doubts(self);
         self.expire(now, heard);
-        self.assign_blame(state);
+        self.assign_blame(state, now);
         self.update_records(state, now);
         self.judge_slowed(state, now);
         before != doubts(self) || !self.sick.is_empty()

@@ -409,7 +409,7 @@ impl PathTable {
         path.history.add(&directions, began);
         path.history.conclude((is_saturated || !levels.contains(&None)).then_some(is_saturated), now);
         if had_fault && path.history.fault().is_none() {
-            pair.into_iter().for_each(|end| self.recover(end));
+            pair.into_iter().for_each(|end| self.recover(end, now));
         }
     }
 }

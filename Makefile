@@ -37,7 +37,7 @@ PROFILE := dist
 PACKAGED := $(or $(CARGO_TARGET_DIR),target)/$(patsubst dev,debug,$(PROFILE))
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build deb rpm npm demo check test test-lab test-external test-all soak upgrade-test install-test first-ping-test host-test e2e-kernel lint audit fmt bench cost chaos chaos-long chaos-self-test fuzz
+.PHONY: help setup build deb rpm npm release demo check test test-lab test-external test-all soak upgrade-test install-test first-ping-test host-test e2e-kernel lint audit fmt bench cost chaos chaos-long chaos-self-test fuzz
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -60,6 +60,10 @@ rpm: ## build RPM packages with the same files, in target/rpm
 
 npm: ## build the npm archive of the plugin for Xen Orchestra, in target/npm
 	cluster-config/packaging/npm.sh
+
+release: ## build all packages of a release; refuses an audit that is older than a month
+	.ci/dependencies.py release
+	$(MAKE) deb rpm npm
 
 # With --examples, cargo selects the features that the tests need, so `make test` reuses this build.
 # Status 75 means that the machine was too busy for some steps, which the demo has said.

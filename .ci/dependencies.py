@@ -8,6 +8,7 @@ import re
 import subprocess
 import sys
 import tomllib
+from datetime import date
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -17,6 +18,8 @@ AUDIT_RECORD = ROOT / ".cargo/last-audit.toml"
 ALLOWED = {"Apache-2.0", "MIT", "BSD-2-Clause", "BSD-3-Clause", "ISC", "Zlib", "Unicode-3.0"}
 # Advisories that don't affect Asterism, as {"RUSTSEC-YEAR-NUMBER": "reason"}.
 ACCEPTED_ADVISORIES = {}
+# A release needs advisories that are at most this old.
+MAX_AUDIT_DAYS = 30
 
 LICENCE_FILE = re.compile(r"(licen[cs]e|copying|copyright|notice)(?!.*\.rs$)", re.IGNORECASE)
 # RocksDB is used under Apache-2.0, not under its alternative, the GPL. Its Snappy and range locks are not compiled.
@@ -31,12 +34,16 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     commands = parser.add_subparsers(dest="command", required=True)
     commands.add_parser("check", help="check the licences, and that the locked crates passed an audit")
+    commands.add_parser("release", help="check the same, and that the audit is recent")
     commands.add_parser("audit", help="compare with a clone of RustSec's advisory-db").add_argument("database", type=Path)
     commands.add_parser("notices", help="print the licence texts of all code in a program").add_argument("program")
     arguments = parser.parse_args()
     match arguments.command:
         case "check":
             check()
+        case "release":
+            check()
+            exit_on(outdated(tomllib.loads(AUDIT_RECORD.read_text())["database_date"], date.today()))
         case "audit":
             audit(arguments.database.resolve())
         case "notices":
@@ -59,7 +66,8 @@ def check():
 def audit(database):
     if not any(database.glob("crates/*/RUSTSEC-*.md")):
         exit_on([f"{database} is not a clone of RustSec's advisory-db"])
-    problems, count = [], 0
+    day = output("git", "-C", database, "log", "-1", "--format=%cs").strip()
+    problems, count = outdated(day, date.today()), 0
     for name, version in locked_crates():
         for file in sorted(database.glob(f"crates/{name}/*.md")):
             count += 1
@@ -67,12 +75,22 @@ def audit(database):
             if file.stem not in ACCEPTED_ADVISORIES and applies(tomllib.loads(header), version):
                 problems.append(f"{name} {version}: {file.stem}: {text.strip().splitlines()[0].lstrip('# ')}")
     exit_on(problems)
-    date = output("git", "-C", database, "log", "-1", "--format=%cs").strip()
     AUDIT_RECORD.write_text(
         "# `make audit` writes this file if no RustSec advisory applies to Cargo.lock. `make lint` checks the digest.\n"
-        f'database_date = "{date}"\ncrates_sha256 = "{locked_digest()}"\n'
+        f'database_date = "{day}"\ncrates_sha256 = "{locked_digest()}"\n'
     )
-    print(f"dependencies.py: none of the {count} advisories for the locked crates applies (database of {date})")
+    print(f"dependencies.py: none of the {count} advisories for the locked crates applies (database of {day})")
+
+
+def outdated(day: str, today: date) -> list[str]:
+    """The problem, if the advisories of that day are too old.
+
+    >>> [len(outdated(day, date(2027, 1, 31))) for day in ["2027-01-31", "2027-01-01", "2026-12-31"]]
+    [0, 0, 1]
+    """
+    if (today - date.fromisoformat(day)).days <= MAX_AUDIT_DAYS:
+        return []
+    return [f"the advisories are of {day}; expected at most {MAX_AUDIT_DAYS} days old; run `make audit` with newer ones"]
 
 
 def notices(program):

@@ -7,7 +7,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-last_release=77f548c2d95e40347fe6f069ac9b666a373483cd
+last_release=9bd5b8d25f22061ae7d9e8ae5663d1a2f240ca4c
 clone=$PWD
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 

@@ -9,6 +9,7 @@ pub mod health;
 pub mod input;
 pub mod join;
 pub mod output;
+pub mod time;
 pub mod trace;
 pub mod version;
 pub mod view;

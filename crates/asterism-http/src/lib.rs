@@ -19,7 +19,9 @@ mod response;
 mod route;
 mod routes;
 
-use asterism_api::Client;
+use std::sync::Arc;
+
+use asterism_api::{ApiError, Client};
 use asterism_model::AccessRole;
 use axum::{
     BoxError, Router,
@@ -47,12 +49,17 @@ impl Identity {
     }
 }
 
+/// Whether the caller may make the call of the admin service that has this name.
+pub type Permits = Arc<dyn Fn(&str) -> Result<(), ApiError> + Send + Sync>;
+
 /// The cluster, as one caller reaches it.
 #[derive(Clone)]
 pub struct Backend {
     pub client: Client,
     /// Only for display. The replicas check the certificate of `client`.
     pub identity: Identity,
+    /// Asked before a body is parsed. `None` where only the replicas behind `client` know the answer.
+    pub permits: Option<Permits>,
     /// Becomes true when the server stops. That ends event streams and waiting.
     pub stopped: watch::Receiver<bool>,
 }

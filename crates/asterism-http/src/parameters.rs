@@ -1,13 +1,11 @@
 //! The parameters in paths, queries and headers. Each has one type, which parses and documents it.
 
-use std::{
-    net::IpAddr,
-    time::{Duration, UNIX_EPOCH},
-};
+use std::{net::IpAddr, time::Duration};
 
 use asterism_api::v1;
 use asterism_client::{
-    input::{KillArg, RequestIdArg, Stage, duration},
+    input::{KillArg, RequestIdArg, Stage},
+    time::{duration, time_ms},
     trace::{Connection, OneService},
 };
 use asterism_model::{HostRef, Name, config::NAME_PATTERN};
@@ -183,10 +181,4 @@ fn wait_timeout(text: &str) -> Result<Duration, String> {
         return Err(format!("`{text}` is too long; expected at most {MAX_WAIT:?}"));
     }
     Ok(timeout)
-}
-
-fn time_ms(text: &str) -> Result<u64, String> {
-    let since = humantime::parse_rfc3339(text).ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok());
-    let ms = since.and_then(|since| u64::try_from(since.as_millis()).ok());
-    ms.ok_or_else(|| format!("`{text}` is not a time; expected for example 2026-01-31T08:00:00Z"))
 }

@@ -2,7 +2,7 @@
 
 use std::{fmt::Display, time::Duration};
 
-use asterism_api::Client;
+use asterism_api::{Client, Failure};
 use asterism_model::{pasted::Pasted, text::without_type_names};
 use axum::{
     body::{Body, Bytes},
@@ -66,6 +66,12 @@ impl Request {
             headers: parts.headers,
             body: read_body(body, max_body_bytes).await?,
         })
+    }
+
+    /// Refuses a caller who may not make this call of the admin service.
+    pub fn check_caller(&self, call: &str) -> Result<()> {
+        let permitted = self.backend.permits.as_ref().map_or(Ok(()), |permits| permits(call));
+        permitted.map_err(|error| Failure::from(error).into())
     }
 
     /// Refuses input that the operation would ignore. A misspelt `dry_run` must not cause a change.

@@ -27,6 +27,8 @@ pub struct Route {
     pub id: &'static str,
     pub summary: &'static str,
     pub operation: Operation,
+    /// The call of the admin service that a caller must be permitted. Each route with a body has one.
+    pub call: Option<&'static str>,
     handler: Box<dyn Fn(Request) -> Responding + Send + Sync>,
 }
 
@@ -36,10 +38,11 @@ impl Route {
         path: &'static str,
         id: &'static str,
         summary: &'static str,
+        call: Option<&'static str>,
         handler: H,
     ) -> Self {
         let handler = Box::new(move |request| handler.call(request));
-        Self { method, path, id, summary, operation: H::describe(), handler }
+        Self { method, path, id, summary, operation: H::describe(), call, handler }
     }
 
     /// The ETags of other routes do not cover the status in their bodies.
@@ -53,6 +56,7 @@ impl Route {
         let respond = move |request: axum::extract::Request| async move {
             let conditions = route.is_conditional_read().then(|| request.headers().clone());
             let request = Request::read(request, max_body_bytes).await?;
+            route.call.map_or(Ok(()), |call| request.check_caller(call))?;
             request.check(&route.operation, !route.method.is_safe())?;
             (route.handler)(request).await.map(|response| match &conditions {
                 Some(headers) => check_read(headers, response),

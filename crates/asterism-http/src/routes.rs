@@ -10,11 +10,12 @@ use crate::{
     route::Route,
 };
 
-/// The doc comment is the operation's summary, and the name before the colon is its id.
+/// The doc comment is the operation's summary, and the name before the colon is its id. A route with a body
+/// names the call that it leads to, so that the caller's role is checked before the body is parsed.
 macro_rules! routes {
-    ($(#[doc = $summary:literal] $id:ident: $method:ident $path:literal => $handler:expr;)*) => {
+    ($(#[doc = $summary:literal] $id:ident: $method:ident $path:literal => $handler:expr $(, $call:ident)?;)*) => {
         pub fn all() -> Vec<Route> {
-            vec![$(Route::new(Method::$method, $path, stringify!($id), $summary.trim(), $handler)),*]
+            vec![$(Route::new(Method::$method, $path, stringify!($id), $summary.trim(), [$(stringify!($call))?].first().copied(), $handler)),*]
         }
     };
 }
@@ -27,21 +28,21 @@ routes! {
     /// Show a network's configuration
     get_network_config: GET "/v1/networks/{network}/config" => configuration::get::<NetworkPath>;
     /// Create a network
-    create_network: POST "/v1/networks" => configuration::create::<NetworkPath>;
+    create_network: POST "/v1/networks" => configuration::create::<NetworkPath>, ApplyConfiguration;
     /// Create or replace a network
-    put_network: PUT "/v1/networks/{network}" => configuration::put::<NetworkPath>;
+    put_network: PUT "/v1/networks/{network}" => configuration::put::<NetworkPath>, ApplyConfiguration;
     /// Change a network
-    patch_network: PATCH "/v1/networks/{network}" => configuration::patch::<NetworkPath>;
+    patch_network: PATCH "/v1/networks/{network}" => configuration::patch::<NetworkPath>, ApplyConfiguration;
     /// Delete a network
     delete_network: DELETE "/v1/networks/{network}" => configuration::delete_network;
     /// Move a pool's star-center
-    move_center: POST "/v1/networks/{network}/move-center" => actions::move_center;
+    move_center: POST "/v1/networks/{network}/move-center" => actions::move_center, Write;
     /// Move the pool-center
-    move_pool_center: POST "/v1/networks/{network}/move-pool-center" => actions::move_pool_center;
+    move_pool_center: POST "/v1/networks/{network}/move-pool-center" => actions::move_pool_center, Write;
     /// Return the given configuration if the network has it, else its own, or only the name if it is missing
-    compare_network: POST "/v1/networks/{network}/compare" => configuration::compare;
+    compare_network: POST "/v1/networks/{network}/compare" => configuration::compare, ApplyConfiguration;
     /// Rename a network
-    rename_network: POST "/v1/networks/{network}/rename" => actions::rename;
+    rename_network: POST "/v1/networks/{network}/rename" => actions::rename, Write;
     /// Bring a deleted network back onto its bridges
     restore_network: POST "/v1/networks/{network}/restore" => actions::restore;
     /// Return an adopted network to Xen Orchestra
@@ -57,9 +58,9 @@ routes! {
     /// List the topologies of all networks
     list_topologies: GET "/v1/topologies" => inventory::topologies;
     /// Check which of Xen Orchestra's networks can be adopted
-    check_adoption: POST "/v1/adoption/check" => actions::check_adoption;
+    check_adoption: POST "/v1/adoption/check" => actions::check_adoption, Adopt;
     /// Adopt networks of Xen Orchestra
-    adopt: POST "/v1/adoption" => actions::adopt;
+    adopt: POST "/v1/adoption" => actions::adopt, Adopt;
     /// Give all encrypted networks new keys
     rotate_keys: POST "/v1/keys/rotate" => actions::rotate_keys;
 
@@ -70,11 +71,11 @@ routes! {
     /// Show a pool's configuration
     get_pool_config: GET "/v1/pools/{pool}/config" => configuration::get::<PoolPath>;
     /// Create a pool
-    create_pool: POST "/v1/pools" => configuration::create::<PoolPath>;
+    create_pool: POST "/v1/pools" => configuration::create::<PoolPath>, ApplyConfiguration;
     /// Create or replace a pool
-    put_pool: PUT "/v1/pools/{pool}" => configuration::put::<PoolPath>;
+    put_pool: PUT "/v1/pools/{pool}" => configuration::put::<PoolPath>, ApplyConfiguration;
     /// Change a pool
-    patch_pool: PATCH "/v1/pools/{pool}" => configuration::patch::<PoolPath>;
+    patch_pool: PATCH "/v1/pools/{pool}" => configuration::patch::<PoolPath>, ApplyConfiguration;
     /// Delete a pool
     delete_pool: DELETE "/v1/pools/{pool}" => configuration::delete::<PoolPath>;
     /// Check whether an XCP-ng pool can carry private networks
@@ -89,11 +90,11 @@ routes! {
     /// Show a host's configuration
     get_host_config: GET "/v1/hosts/{pool}/{host}/config" => configuration::get::<HostPath>;
     /// Create a host
-    create_host: POST "/v1/hosts" => configuration::create::<HostPath>;
+    create_host: POST "/v1/hosts" => configuration::create::<HostPath>, ApplyConfiguration;
     /// Create or replace a host
-    put_host: PUT "/v1/hosts/{pool}/{host}" => configuration::put::<HostPath>;
+    put_host: PUT "/v1/hosts/{pool}/{host}" => configuration::put::<HostPath>, ApplyConfiguration;
     /// Change a host
-    patch_host: PATCH "/v1/hosts/{pool}/{host}" => configuration::patch::<HostPath>;
+    patch_host: PATCH "/v1/hosts/{pool}/{host}" => configuration::patch::<HostPath>, ApplyConfiguration;
     /// Delete a host
     delete_host: DELETE "/v1/hosts/{pool}/{host}" => configuration::delete::<HostPath>;
     /// Move a host's roles to other hosts
@@ -114,9 +115,9 @@ routes! {
     /// Show the settings as a configuration
     get_settings_config: GET "/v1/settings/config" => configuration::get::<SettingsPath>;
     /// Set the settings; omitted ones keep their values
-    put_settings: PUT "/v1/settings" => configuration::put::<SettingsPath>;
+    put_settings: PUT "/v1/settings" => configuration::put::<SettingsPath>, ApplyConfiguration;
     /// Change the settings
-    patch_settings: PATCH "/v1/settings" => configuration::patch::<SettingsPath>;
+    patch_settings: PATCH "/v1/settings" => configuration::patch::<SettingsPath>, ApplyConfiguration;
 
     /// Show replicas, hosts, networks and alarms
     get_status: GET "/v1/status" => diagnosis::status;
@@ -125,9 +126,9 @@ routes! {
     /// List the alarms that have not ended
     list_alarms: GET "/v1/alarms" => alarms::list;
     /// Keep an alarm from the webhooks for a time
-    silence_alarm: POST "/v1/alarms/silence" => alarms::silence;
+    silence_alarm: POST "/v1/alarms/silence" => alarms::silence, SilenceAlarm;
     /// End a silence
-    unsilence_alarm: POST "/v1/alarms/unsilence" => alarms::unsilence;
+    unsilence_alarm: POST "/v1/alarms/unsilence" => alarms::unsilence, SilenceAlarm;
     /// Check that the cluster can commit
     get_health: GET "/v1/health" => diagnosis::health;
     /// Check all tunnels and hosts
@@ -148,7 +149,7 @@ routes! {
     /// Show a member
     get_member: GET "/v1/members/{node}" => members::get;
     /// Invite a node, or replace a member with it
-    put_member: PUT "/v1/members/{node}" => members::put;
+    put_member: PUT "/v1/members/{node}" => members::put, ChangeMembers;
     /// Remove a member or an invitation
     delete_member: DELETE "/v1/members/{node}" => members::delete;
     /// Make a learner a voter
@@ -165,7 +166,7 @@ routes! {
     /// Show the leader
     get_leader: GET "/v1/leader" => cluster::leader;
     /// Transfer leadership
-    transfer_leader: POST "/v1/leader/transfer" => cluster::transfer;
+    transfer_leader: POST "/v1/leader/transfer" => cluster::transfer, TransferLeadership;
     /// Show the versions and feature levels of the replicas
     get_upgrade: GET "/v1/upgrade" => cluster::status::<UpgradeView>;
     /// Enable the features of a new version
@@ -183,4 +184,14 @@ routes! {
     who_am_i: GET "/v1/whoami" => caller::who_am_i;
     /// Download this document
     get_openapi: GET "/v1/openapi.json" => caller::openapi;
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn exactly_the_routes_with_a_body_name_their_call() {
+        for route in super::all() {
+            assert_eq!(route.call.is_some(), route.operation.body.is_some(), "{}", route.id);
+        }
+    }
 }

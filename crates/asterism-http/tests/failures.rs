@@ -75,6 +75,14 @@ async fn a_viewer_reads_and_changes_nothing() {
         let problem = viewer.send(line, Value::Null).await.expect(403);
         assert!(problem["detail"].to_string().contains("victor has the role viewer"), "{problem}");
     }
+    // A body that is parsed first would give 400.
+    for line in ["PUT /v1/networks/blue", "POST /v1/networks/blue/rename", "POST /v1/leader/transfer"] {
+        viewer.send(line, json!("no object")).await.expect(403);
+    }
+    cluster.issue("olga", AccessRole::Operator);
+    let operator = Caller::of_replica(&cluster, "olga");
+    operator.send("PUT /v1/members/2", json!("no object")).await.expect(403);
+    operator.send("PUT /v1/networks/blue", json!("no object")).await.expect(400);
 }
 
 #[tokio::test]

@@ -100,7 +100,12 @@ impl Caller {
                     expires: i64::MAX,
                 };
                 let (_running, stopped) = watch::channel(false);
-                let backend = asterism_http::Backend { client: Client::clone(client), identity, stopped };
+                let backend = asterism_http::Backend {
+                    client: Client::clone(client),
+                    identity,
+                    permits: None,
+                    stopped,
+                };
                 asterism_http::Api::new(1 << 16).respond(backend, request).await
             }
         };

@@ -115,7 +115,9 @@ pub use state::{
         refusal::{Listing, Refusal},
     },
 };
-pub use storage::stored::{StoredError, decode_command, decode_state, encode_command, encode_state};
+pub use storage::stored::{
+    StoredError, decode_command, decode_state, encode_command, encode_state, stored_command,
+};
 pub use switch::{
     diff::{
         Beacon, BridgeChange, BridgeClaim, BridgeRelease, BridgeRemoval, HostDiff, InterfaceChange,

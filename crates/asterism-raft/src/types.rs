@@ -2,14 +2,13 @@
 
 use std::{fmt, marker::PhantomData, sync::Arc};
 
-use asterism_model::{Command, Reply, StoredError, chain, decode_command, encode_command};
+use asterism_model::{Command, Reply, StoredError, chain, decode_command, encode_command, stored_command};
 use openraft::{
     AsyncRuntime, OptionalSend, RaftTypeConfig,
     impls::{BoxedErrorSource, InlineBatch, ProgressResponder},
     vote::leader_id_std,
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use serde_json::value::RawValue;
 
 /// In a term, at most one leader: openraft's other form of a leader id allows two, distinguished by their
 /// node ids.
@@ -101,28 +100,27 @@ mod marker {
     }
 }
 
-/// A command in the log. The proposer encodes it once in the versioned stored form, which is then written and
-/// sent unchanged. Clones share the encoding.
+/// A command in the log. The proposer encodes it once in the versioned stored form, which each replica
+/// writes unchanged. Clones share the encoding.
 #[derive(Debug, Clone)]
 pub struct Proposal(Arc<Encoded>);
 
 #[derive(Debug)]
 struct Encoded {
     command: Command,
-    stored: Box<RawValue>,
+    stored: Vec<u8>,
 }
 
 impl Proposal {
     pub fn new(command: Command) -> Self {
-        let json = String::from_utf8(encode_command(&command)).expect("JSON is text");
-        let stored = RawValue::from_string(json).expect("what was encoded is JSON");
+        let stored = encode_command(&command);
         Self(Arc::new(Encoded { command, stored }))
     }
 
     /// # Errors
     /// As [`decode_command`].
-    pub fn decode(stored: Box<RawValue>) -> Result<Self, StoredError> {
-        let command = decode_command(stored.get().as_bytes())?;
+    pub fn decode(stored: Vec<u8>) -> Result<Self, StoredError> {
+        let command = decode_command(&stored)?;
         Ok(Self(Arc::new(Encoded { command, stored })))
     }
 
@@ -131,7 +129,7 @@ impl Proposal {
     }
 
     pub fn stored(&self) -> &[u8] {
-        self.0.stored.get().as_bytes()
+        &self.0.stored
     }
 }
 
@@ -155,13 +153,16 @@ impl fmt::Display for Proposal {
 
 impl Serialize for Proposal {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.0.stored.serialize(serializer)
+        stored_command(self.command()).serialize(serializer)
     }
 }
 
 impl<'de> Deserialize<'de> for Proposal {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let stored = Box::<RawValue>::deserialize(deserializer)?;
+        // Only the whole text shows whether a newer version has added a field.
+        let mut stored = Vec::new();
+        serde_transcode::transcode(deserializer, &mut serde_json::Serializer::new(&mut stored))
+            .map_err(serde::de::Error::custom)?;
         Self::decode(stored).map_err(|error| serde::de::Error::custom(chain(&error)))
     }
 }

@@ -3,6 +3,8 @@
 //! XAPI answers a request with a character that XML forbids in the 1.0 format, with id 0. Responses are
 //! therefore matched to requests by their HTTP exchange, and the id is only a check.
 
+use std::borrow::Cow;
+
 use bytes::Bytes;
 use serde_json::{Map, Value, json};
 
@@ -29,7 +31,7 @@ pub fn encode(method: &str, params: &[Value], id: u64) -> Bytes {
 
 /// Decodes the response to request `id`: a result, or XAPI's error.
 pub fn decode(body: &[u8], id: u64) -> Result<Result<Value, XapiFailure>, Malformed> {
-    let answer: Value = serde_json::from_slice(body)
+    let answer: Value = serde_json::from_str(&standard_json(body))
         .map_err(|_| Malformed::NotJson(sanitized(&String::from_utf8_lossy(&body[..body.len().min(60)]))))?;
     let Value::Object(mut answer) = answer else { return Err(Malformed::NotAnAnswer) };
     let is_current = answer.get("jsonrpc").is_some_and(|version| version == "2.0");
@@ -50,6 +52,30 @@ pub fn decode(body: &[u8], id: u64) -> Result<Result<Value, XapiFailure>, Malfor
         }
         Some(Value::Bool(_) | Value::Number(_) | Value::String(_)) => Err(Malformed::NotAnAnswer),
     }
+}
+
+/// One answer has the records of many objects, so a value that JSON lacks must not spoil it. XAPI writes a
+/// float without a value as `NaN` or `Infinity`, which becomes null. A byte that is no UTF-8 becomes U+FFFD.
+fn standard_json(body: &[u8]) -> Cow<'_, str> {
+    const FLOATS: [&str; 3] = ["-Infinity", "Infinity", "NaN"];
+    let text = String::from_utf8_lossy(body);
+    if !FLOATS[1..].iter().any(|float| text.contains(float)) {
+        return text;
+    }
+    let (mut standard, mut rest) = (String::with_capacity(text.len()), &*text);
+    let (mut is_quoted, mut is_escaped) = (false, false);
+    while let Some(next) = rest.chars().next() {
+        if !is_quoted && let Some(after) = FLOATS.iter().find_map(|float| rest.strip_prefix(float)) {
+            standard.push_str("null");
+            rest = after;
+            continue;
+        }
+        is_quoted ^= next == '"' && !is_escaped;
+        is_escaped = next == '\\' && !is_escaped;
+        standard.push(next);
+        rest = &rest[next.len_utf8()..];
+    }
+    standard.into()
 }
 
 fn check_id(answer: &Map<String, Value>, expected: u64) -> Result<(), Malformed> {
@@ -107,6 +133,22 @@ mod tests {
             br#"{"result":null,"error":["INVALID_VALUE","Invalid UTF-8 string in parameter","S(x)"],"id":0}"#;
         let expected = failure("INVALID_VALUE", &["Invalid UTF-8 string in parameter", "S(x)"]);
         assert_eq!(decode(body, 7), Ok(Err(expected)));
+    }
+
+    #[test]
+    fn a_value_that_json_lacks_harms_only_its_field() {
+        let body = b"{\"jsonrpc\":\"2.0\",\"id\":7,\"result\":[NaN,-Infinity,\"\\\"NaN\\\\\",Infinity,\"a\xffb\",1.5]}";
+        assert_eq!(decode(body, 7), Ok(Ok(json!([null, null, "\"NaN\\", null, "a\u{fffd}b", 1.5]))));
+    }
+
+    /// Any crate of the workspace could turn on the features of serde_json that reserve these keys.
+    #[test]
+    fn no_key_has_a_meaning() {
+        for key in ["$serde_json::private::RawValue", "$serde_json::private::Number"] {
+            let result = json!({ "other_config": { key: "text" } });
+            let body = json!({ "jsonrpc": "2.0", "id": 7, "result": result }).to_string();
+            assert_eq!(decode(body.as_bytes(), 7), Ok(Ok(result)));
+        }
     }
 
     #[test]

@@ -14,7 +14,10 @@ use asterism_api::v1;
 use clap::Args;
 
 pub use access::AccessArgs;
-pub use asterism_client::input::{KillArg, RequestIdArg, Stage, duration};
+pub use asterism_client::{
+    input::{KillArg, RequestIdArg, Stage},
+    time::duration,
+};
 pub use attachment::{AttachmentArg, attachments, complete_transports};
 pub use force::ForceArgs;
 pub use gateway::{GATEWAY, gateway};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use asterism_api::v1;
-use asterism_client::input::duration;
+use asterism_client::time::{duration, duration_text};
 use asterism_model::FeatureLevel;
 use clap::{Args, Subcommand};
 
@@ -33,7 +33,7 @@ impl Verb {
                 output::data(&output::list(output.output, index_of(answer.mark), &views)?)
             }
             Self::Silence(Silence { id, length, reason, admin }) => {
-                let done = format!("alarm {id} is silenced for {}", humantime::format_duration(length));
+                let done = format!("alarm {id} is silenced for {}", duration_text(length));
                 let request = v1::SilenceAlarmRequest { id, seconds: Some(length.as_secs()), reason };
                 change(context, &admin, request, done).await
             }

@@ -65,7 +65,7 @@ impl Proxy {
     pub async fn serve(self, public: Router) -> Result<()> {
         let Self { listener, token, client, identity, .. } = self;
         let (_running, stopped) = watch::channel(false);
-        let (api, backend) = (Api::new(MAX_BODY_BYTES), Backend { client, identity, stopped });
+        let (api, backend) = (Api::new(MAX_BODY_BYTES), Backend { client, identity, permits: None, stopped });
         let respond = move |request: Request| async move {
             match guard::require_token(request.headers(), &token) {
                 Ok(()) => api.respond(backend, request).await,

@@ -1,11 +1,9 @@
 //! Values that are written the same way on the command line and in URLs.
 
-mod duration;
 mod kill;
 mod request_id;
 mod stage;
 
-pub use duration::duration;
 pub use kill::KillArg;
 pub use request_id::RequestIdArg;
 pub use stage::Stage;

@@ -115,7 +115,7 @@ impl Row for RefusedConnectionView {
             end(&self.to, &self.to_address),
             self.service.clone(),
             self.packets.to_string(),
-            humantime::format_duration(Duration::from_secs(self.age_s.into())).to_string(),
+            crate::time::duration_text(Duration::from_secs(self.age_s.into())),
             self.host.clone(),
             self.text.clone(),
         ]

@@ -49,8 +49,6 @@ pub mod vif_map;
 pub mod vm;
 pub mod webhook;
 
-use std::time::{Duration, UNIX_EPOCH};
-
 use asterism_api::v1;
 use serde::Serialize;
 
@@ -75,16 +73,12 @@ pub fn index_of(mark: Option<v1::ReadMark>) -> u64 {
     mark.map_or(0, |mark| mark.index)
 }
 
-/// The last second that RFC 3339 can write.
-const MAX_SECONDS: u64 = 253_402_300_799;
-
 /// Milliseconds since the Unix epoch as RFC 3339; empty for 0, which stands for "never".
 pub fn time(ms: u64) -> String {
     if ms == 0 {
         return String::new();
     }
-    let time = UNIX_EPOCH + Duration::from_millis(ms.min(MAX_SECONDS * 1000));
-    humantime::format_rfc3339_millis(time).to_string()
+    crate::time::millisecond_text(ms)
 }
 
 /// Truncates an RFC 3339 time to seconds, for tables.

@@ -4,10 +4,7 @@ use asterism_api::{
     Client,
     v1::{self, preview_write_request::Change as Previewed},
 };
-use asterism_client::{
-    input::{Stage, duration},
-    view::alarm::AlarmView,
-};
+use asterism_client::{input::Stage, time::duration, view::alarm::AlarmView};
 use schemars::JsonSchema;
 use serde::Deserialize;
 

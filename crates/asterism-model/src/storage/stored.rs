@@ -67,6 +67,11 @@ impl StoredError {
     }
 }
 
+/// What [`encode_command`] writes, as a part of a larger message.
+pub fn stored_command(command: &Command) -> impl Serialize {
+    Stored { version: VERSION, value: command }
+}
+
 pub fn encode_command(command: &Command) -> Vec<u8> {
     encode(command)
 }

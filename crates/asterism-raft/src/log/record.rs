@@ -10,7 +10,6 @@ use std::borrow::Cow;
 
 use asterism_model::StoredError;
 use serde::{Serialize, de::DeserializeOwned};
-use serde_json::value::RawValue;
 
 use crate::{
     disk::Slot,
@@ -127,8 +126,7 @@ pub fn decode_entry(index: u64, bytes: &[u8]) -> Result<Entry, RecordError> {
     let payload = match record.kind {
         kind if kind == Kind::Blank as u8 => Payload::Blank,
         kind if kind == Kind::Command as u8 => {
-            let stored: Box<RawValue> = from_json(place, record.content)?;
-            let proposal = Proposal::decode(stored);
+            let proposal = Proposal::decode(record.content.to_vec());
             Payload::Normal(proposal.map_err(|source| RecordError::Command { place: place(), source })?)
         }
         kind if kind == Kind::Membership as u8 => Payload::Membership(from_json(place, record.content)?),

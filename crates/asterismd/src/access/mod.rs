@@ -23,7 +23,7 @@ use std::{
 };
 
 use asterism_api::ApiError;
-use asterism_http::Identity;
+use asterism_http::{Identity, Permits};
 use asterism_model::{AccessRole, Caller, NodeId};
 use asterism_pki::Holder;
 use asterism_raft::Replica;
@@ -80,10 +80,15 @@ impl Gate {
         Self { inner: Arc::new(Inner { replica, clock, seen, rate, denied, revoked }) }
     }
 
-    /// The sender of an HTTP request. Permissions are checked for each gRPC call that the request causes.
-    pub(crate) fn identify(&self, request: &http::Request<Body>) -> Result<Identity, ApiError> {
+    /// The sender of an HTTP request, and what it may call. Each gRPC call that the request causes passes the
+    /// gate too.
+    pub(crate) fn identify(&self, request: &http::Request<Body>) -> Result<(Identity, Permits), ApiError> {
         match self.inner.authenticate(request)? {
-            (Party::Caller(Caller { name, role, .. }), expires) => Ok(Identity { name, role, expires }),
+            (Party::Caller(caller), expires) => {
+                let identity = Identity { name: caller.name.clone(), role: caller.role, expires };
+                let (gate, party) = (self.inner.clone(), Party::Caller(caller));
+                Ok((identity, Arc::new(move |call| gate.check_need(&party, table::need_of_call(call), call))))
+            }
             (Party::Node(node), _) => Err(ApiError::NotPermitted(format!(
                 "the certificate belongs to controller {node}; expected a user certificate"
             ))),

@@ -117,8 +117,12 @@ pub fn need(path: &str) -> Need {
     if OPEN.iter().any(|service| path.starts_with(service)) {
         return Need::NodeOr(Viewer);
     }
-    let listed = path.strip_prefix(ADMIN).and_then(find);
-    listed.map_or(Need::Role(Admin), |(_, _, need, _)| need)
+    path.strip_prefix(ADMIN).map_or(Need::Role(Admin), need_of_call)
+}
+
+/// What the admin service's call of this name needs.
+pub fn need_of_call(method: &str) -> Need {
+    find(method).map_or(Need::Role(Admin), |(_, _, need, _)| need)
 }
 
 /// Whether it may change something, as far as is known.

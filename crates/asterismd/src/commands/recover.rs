@@ -8,7 +8,6 @@ use std::{
     os::unix::fs::{MetadataExt as _, lchown},
     path::{Path, PathBuf},
     process::ExitCode,
-    time::{Duration, UNIX_EPOCH},
 };
 
 use anyhow::Context as _;
@@ -125,7 +124,7 @@ fn list(events: &[&Event]) -> String {
     let (earlier, last) = events.split_at(events.len().saturating_sub(LISTED));
     let earlier = (!earlier.is_empty()).then(|| format!("  {} earlier ones, and:\n", earlier.len()));
     let line = |event: &&Event| {
-        let at = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(event.at.0));
+        let at = asterism_client::time::second_text((event.at.0 / 1000).cast_signed());
         format!("  {at}  {}\n", event.kind)
     };
     earlier.into_iter().chain(last.iter().map(line)).collect()

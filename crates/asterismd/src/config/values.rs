@@ -73,7 +73,7 @@ pub(super) fn parse<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
 
 pub(super) fn duration(key: &str, text: Option<&str>, default: Duration) -> anyhow::Result<Duration> {
     let Some(text) = text else { return Ok(default) };
-    let parsed = humantime::parse_duration(text).ok().filter(|duration| !duration.is_zero());
+    let parsed = asterism_client::time::duration(text).ok().filter(|duration| !duration.is_zero());
     parsed.with_context(|| {
         format!("{key}: `{text}` is not a duration; expected a number with a unit, for example 100ms or 2s")
     })

@@ -49,14 +49,14 @@ impl HttpApi {
         if request.headers().contains_key(header::ORIGIN) {
             return Err(ApiError::NotPermitted("Origin: web pages may not call this port".into()));
         }
-        let identity = self.gate.identify(request)?;
+        let (identity, permits) = self.gate.identify(request)?;
         let connection = request.extensions().clone();
         let grpc = grpc.map_request(move |mut call: Request<Body>| {
             call.extensions_mut().extend(connection.clone());
             call
         });
         let client = Client::local(client::Channel::new(grpc), CALL_TIMEOUT);
-        Ok(Backend { client, identity, stopped: self.stopped.clone() })
+        Ok(Backend { client, identity, permits: Some(permits), stopped: self.stopped.clone() })
     }
 }
 

@@ -35,9 +35,8 @@ fn parse(line: &str) -> Option<(u64, u64)> {
     let (_, told) = line.split_once(": long delay of ")?;
     let (actual, rest) = told.split_once("ms (expected ")?;
     let length_ms = actual.parse::<u64>().ok()?.checked_sub(rest.split_once("ms)")?.0.parse().ok()?)?;
-    let at = humantime::parse_rfc3339(line.split_once('|')?.0).ok()?;
-    let at = at.duration_since(std::time::UNIX_EPOCH).ok()?;
-    Some((u64::try_from(at.as_millis()).ok()?, length_ms))
+    let at: jiff::Timestamp = line.split_once('|')?.0.parse().ok()?;
+    Some((u64::try_from(at.as_millisecond()).ok()?, length_ms))
 }
 
 #[cfg(test)]

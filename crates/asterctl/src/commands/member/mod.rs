@@ -304,7 +304,7 @@ impl WaitArgs {
             let status = context.client.call(v1::GetClusterStatusRequest { local: false }).await?;
             let Some(problem) = goal.pending(&status) else { return Ok(()) };
             if start.elapsed() >= wait {
-                let wait = humantime::format_duration(wait);
+                let wait = asterism_client::time::duration_text(wait);
                 return Err(Problem::NotReached(format!(
                     "not done within {wait}: {problem}; the cluster continues, see `asterctl controller list`"
                 ))

@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Context as _;
+use asterism_client::time::second_text;
 use asterism_pki::Certificate;
 use tokio_rustls::rustls::{
     CertificateError, Error, RootCertStore,
@@ -43,17 +44,13 @@ pub(super) fn require_accepted(tls: &TlsTexts, own: &Certificate, now: i64) -> R
         Ok(Err(refused)) => refused,
         Err(error) => return Err(format!("{error:#}")),
     };
-    let day = |seconds: i64| {
-        let since = Duration::from_secs(u64::try_from(seconds).unwrap_or_default());
-        humantime::format_rfc3339_seconds(std::time::UNIX_EPOCH + since)
-    };
     let why = match &refused {
         Error::InvalidCertificate(CertificateError::Expired | CertificateError::ExpiredContext { .. }) => {
-            format!("it expired at {}; create another with `asterctl pki renew`", day(own.ends()))
+            format!("it expired at {}; create another with `asterctl pki renew`", second_text(own.ends()))
         }
         Error::InvalidCertificate(
             CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. },
-        ) => format!("it is not valid before {}; check this machine's clock, and that of its issuer", day(own.starts())),
+        ) => format!("it is not valid before {}; check this machine's clock, and that of its issuer", second_text(own.starts())),
         Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
             "the CA that signed it is not in tls.ca; expected it there, and intermediate certificates in tls.cert".to_owned()
         }

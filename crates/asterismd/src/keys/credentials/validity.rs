@@ -1,10 +1,8 @@
 //! Checks validity periods, so that an invalid certificate does not replace a valid one.
 
-use std::{
-    collections::BTreeSet,
-    time::{Duration, UNIX_EPOCH},
-};
+use std::collections::BTreeSet;
 
+use asterism_client::time::second_text;
 use asterism_pki::Certificate;
 
 /// Describes certificates outside their validity period; `now` is Unix time in seconds. One valid certificate
@@ -19,16 +17,11 @@ pub(super) fn unusable(certificates: &[(&'static str, Certificate)], now: i64) -
         }
         let first = of_key.next()?;
         Some(if now < first.starts() {
-            format!("{key}: it is not valid before {}", time(first.starts()))
+            format!("{key}: it is not valid before {}", second_text(first.starts()))
         } else {
-            format!("{key}: it expired at {}", time(first.ends()))
+            format!("{key}: it expired at {}", second_text(first.ends()))
         })
     })
-}
-
-fn time(seconds: i64) -> String {
-    let since = Duration::from_secs(u64::try_from(seconds).unwrap_or(0));
-    humantime::format_rfc3339_seconds(UNIX_EPOCH + since).to_string()
 }
 
 #[cfg(test)]

@@ -54,7 +54,7 @@ pub fn ended(
         Fault::Unseen(_) => return None,
     };
     let seconds = (end.0.saturating_sub(outage.since.0) + 500) / 1000;
-    let what = format!("{what} after {}", humantime::format_duration(Duration::from_secs(seconds)));
+    let what = format!("{what} after {}", asterism_client::time::duration_text(Duration::from_secs(seconds)));
     let mut observation = observation(state, directory, outage, kind, &what);
     observation.fields.insert("seconds".into(), seconds.to_string());
     Some(observation)

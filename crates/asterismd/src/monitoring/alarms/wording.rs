@@ -148,7 +148,7 @@ pub(super) fn changed(alarm: &Alarm, how: &str) -> Observation {
 
 pub fn ended(alarm: &Alarm, at: Timestamp) -> Observation {
     let seconds = (at.0.saturating_sub(alarm.since.0) + 500) / 1000;
-    let duration = humantime::format_duration(Duration::from_secs(seconds));
+    let duration = asterism_client::time::duration_text(Duration::from_secs(seconds));
     let brief = Message::brief(alarm.field("about"), alarm.field("what"));
     let mut event = event("alarm_ended", format!("resolved after {duration}: {brief}"), alarm);
     event.fields.insert("seconds".into(), seconds.to_string());

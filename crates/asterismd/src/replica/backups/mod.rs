@@ -10,6 +10,7 @@ mod state;
 use std::{fs, io, path::PathBuf, time::Duration};
 
 use anyhow::Context as _;
+use asterism_client::time::{millisecond_text, time_ms};
 use asterism_file::{Existing, Readers};
 use asterism_model::{
     NodeId, Timestamp,
@@ -153,20 +154,12 @@ fn name(taken: Timestamp) -> String {
 
 /// A readable time for file names that sorts chronologically: `20261123T005949.123Z`.
 pub fn stamp(time: Timestamp) -> String {
-    let time = std::time::UNIX_EPOCH + Duration::from_millis(time.0);
-    humantime::format_rfc3339_millis(time).to_string().replace(['-', ':'], "")
+    millisecond_text(time.0).replace(['-', ':'], "")
 }
 
 /// The time of a snapshot file that this module wrote.
 fn taken_at(name: &str) -> Option<Timestamp> {
-    let text = name.strip_suffix(".snapshot")?;
-    let (day, time) = text.split_once('T')?;
-    let part = |text: &str, range: std::ops::Range<usize>| text.get(range).map(str::to_owned);
-    let day = format!("{}-{}-{}", part(day, 0..4)?, part(day, 4..6)?, part(day, 6..8)?);
-    let time = format!("{}:{}:{}", part(time, 0..2)?, part(time, 2..4)?, time.get(4..)?);
-    let parsed = humantime::parse_rfc3339(&format!("{day}T{time}")).ok()?;
-    let since = parsed.duration_since(std::time::UNIX_EPOCH).ok()?;
-    u64::try_from(since.as_millis()).ok().map(Timestamp)
+    time_ms(name.strip_suffix(".snapshot")?).ok().map(Timestamp)
 }
 
 #[cfg(test)]

@@ -121,7 +121,7 @@ impl Reader {
         let seconds = self.clock.wall().0.saturating_sub(since.0) / 1000;
         format!(
             "{why}; it has had this role for {}",
-            humantime::format_duration(Duration::from_secs(seconds))
+            asterism_client::time::duration_text(Duration::from_secs(seconds))
         )
     }
 }

@@ -49,8 +49,8 @@ pub use state::{
 };
 pub use storage::{backup, stored};
 pub use switch::{
-    diff, fence, firewall_rows, gateway_bridge, observed, path_bridge, revalidator, state_version, target,
-    tunnel_kind, vlan_probe,
+    barriers, diff, fence, firewall_rows, gateway_bridge, observed, path_bridge, revalidator, state_version,
+    target, tunnel_kind, vlan_probe,
 };
 
 pub use base::{

@@ -8,10 +8,12 @@ use asterism_model::{
     trunk::Side,
 };
 
-use crate::{observe::is_ours, replica::Replica, row::Row, schema::Table};
+use crate::{barriers::is_sealed, observe::is_ours, replica::Replica, row::Row, schema::Table};
 
 /// The key of `Bridge.external_ids` on a bridge that may have flows of ours. An emergency reset keeps it.
 pub(crate) const FIREWALL_KEY: &str = "asterism-firewall";
+/// Its value on a bridge that must never forward without rules.
+pub(crate) const SEALED: &str = "sealed";
 /// A key of `Bridge.other_config`.
 pub(crate) const DATAPATH_KEY: &str = "datapath-id";
 /// The loss of a primary controller would empty the table. In-band mode would add flows above ours.
@@ -61,10 +63,21 @@ fn firewall(
         .filter(|_| bridge.ports.is_empty() && bridge.plugin_ports.is_empty())
         .and_then(|trunk| ofports.remove(Side::Member.name(network, trunk).as_str()));
     ofports.retain(|name, _| bridge.guests.contains_key(name));
+    let ports = |is_meant: fn(&Row) -> bool| {
+        let all = replica.referred(row, "ports", Table::Port);
+        all.filter(|(id, port)| {
+            is_meant(port) && !bridge.ports.contains_key(id) && !bridge.plugin_ports.contains_key(id)
+        })
+        .map(|(id, port)| (id, port.text("name").to_owned()))
+        .collect()
+    };
     let firewall = ObservedFirewall {
         controller: controller(replica, row).map(str::to_owned),
         datapath_id: datapath_id(row),
         is_secure: row.text("fail_mode") == "secure",
+        is_sealed: row.get("external_ids", FIREWALL_KEY) == Some(SEALED),
+        open_ports: ports(|port| !port.boolean("protected")),
+        sealed_ports: ports(is_sealed),
         patch,
         vlans: interfaces(replica, row)
             .map(|(port, interface)| (interface.text("name").to_owned(), vlans(port)))

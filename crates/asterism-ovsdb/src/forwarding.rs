@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use asterism_model::BridgeSettings;
 
 use crate::{
+    barriers::host_ports,
     firewall::is_secured_by_others,
     observe::{BLOCKING_VLAN, carried, is_ours},
     replica::Replica,
@@ -25,9 +26,11 @@ pub(crate) const FLOOD_KEY: &str = "mcast-snooping-flood";
 
 /// The settings of a network's bridge.
 pub(crate) fn settings(replica: &Replica, schema: &Schema, bridge: &Row) -> BridgeSettings {
+    let host_ports = host_ports(replica, bridge);
+    let is_blocked = |port: &Row| host_ports.get(port.text("name")).is_some_and(|it| it.is_blocked);
     let ports = |is_meant: &dyn Fn(&Row) -> bool| -> BTreeSet<String> {
         let ports = replica.referred(bridge, "ports", Table::Port).map(|(_, port)| port);
-        ports.filter(|port| !is_ours(port) && is_meant(port)).map(name).collect()
+        ports.filter(|port| !is_ours(port) && is_meant(port) && !is_blocked(port)).map(name).collect()
     };
     let mut controllers = replica.referred(bridge, "controller", Table::Controller).peekable();
     let mirrors = replica.referred(bridge, "mirrors", Table::Mirror);
@@ -46,6 +49,7 @@ pub(crate) fn settings(replica: &Replica, schema: &Schema, bridge: &Row) -> Brid
         mirror_outputs: outputs.map(|(_, port)| name(port)).collect(),
         tagged: ports(&is_tagged),
         trunks: ports(&is_trunk),
+        host_ports,
     }
 }
 

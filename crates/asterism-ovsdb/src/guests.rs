@@ -2,7 +2,7 @@
 
 use asterism_model::{BridgeOwner, ObservedGuest};
 
-use crate::row::Row;
+use crate::{barriers::is_protected_by_others, row::Row};
 
 /// `Interface.type` of devices whose MTU is that of the VM's interface. Tunnels and patch ports have none of
 /// their own, and with DPDK only the VM knows it.
@@ -30,7 +30,7 @@ pub fn guest(port: &Row, interface: &Row, owner: BridgeOwner) -> Option<(String,
         interface: text(of(&INTERFACE_KEYS), device),
         // VLAN 0 is none.
         vlan: port.integer("tag").and_then(|tag| u16::try_from(tag).ok()).filter(|tag| *tag != 0),
-        is_protected: port.boolean("protected"),
+        is_protected: is_protected_by_others(port),
         is_link_up: reported("link_state").map(|state| state == "up"),
         error: reported("error").map(str::to_owned),
     };

@@ -16,6 +16,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod admission;
+mod barriers;
 mod callback;
 pub mod changes;
 mod check;
@@ -31,7 +32,6 @@ mod guests;
 pub mod host_session;
 mod host_task;
 pub mod identity;
-mod joined;
 pub mod message;
 pub mod monitor;
 pub mod observe;

@@ -69,7 +69,6 @@ pub fn observe(replica: &Replica, schema: &Schema, picture: u64) -> Option<Obser
         encrypted_by_others: encrypted_by_others(replica),
         largest_mtu: largest_mtu(replica),
         foreign_tunnels: view.foreign_tunnels(),
-        joined_interfaces: BTreeSet::new(),
         pool_bridges: pool_bridges(replica),
         site_bridges: site_bridges(replica),
         vlan_ports: vlan_ports(replica),

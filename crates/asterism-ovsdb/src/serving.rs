@@ -15,7 +15,6 @@ use crate::{
     config::SessionConfig,
     fencing::{self, Claim, FenceRefusal},
     host_session::{ClaimError, Claimed, Command, SessionError, Transacted, WaitingFor},
-    joined::{Search, Step},
     message::Notification,
     monitor::Monitor,
     observe::{observe, stored_fence},
@@ -43,7 +42,6 @@ pub(crate) struct Serving<'a> {
     traffic: Measurement,
     frames: Reading,
     activity: ActivityCheck,
-    joined: Search,
     work: Work,
     /// Whether the rows have changed since the current picture.
     stale: bool,
@@ -84,7 +82,6 @@ impl<'a> Serving<'a> {
             traffic,
             frames,
             activity,
-            joined: Search::new(),
             work: Work::Idle,
             stale: true,
             next_picture: Instant::now(),
@@ -137,13 +134,6 @@ impl<'a> Serving<'a> {
                     self.activity.request(&self.link.session, self.link.monitor.replica());
                     Ok(())
                 }
-                step = self.joined.step() => {
-                    match step {
-                        Step::RequestIsDue => self.joined.request(&self.link.session),
-                        Step::Answered { is_news } => self.stale |= is_news,
-                    }
-                    Ok(())
-                }
                 () = sleep_until(self.next_picture), if show => self.show_in_turn().await,
             };
             if let Err(error) = step {
@@ -176,10 +166,7 @@ impl<'a> Serving<'a> {
     /// Shows the current rows as a picture.
     fn show(&mut self) {
         match observe(self.link.monitor.replica(), self.link.monitor.schema(), self.pictures.next()) {
-            Some(mut picture) => {
-                picture.joined_interfaces = self.joined.update(self.link.monitor.replica());
-                self.pictures.show(picture);
-            }
+            Some(picture) => self.pictures.show(picture),
             None => self.pictures.waiting(WaitingFor::RootRow),
         }
         self.stale = false;

@@ -10,6 +10,7 @@ use asterism_model::{
 };
 
 use crate::{
+    barriers::is_protected_by_others,
     forwarding::{lacks_snooping_keys, needs_reset},
     gateway::{is_patch, runs_bfd},
     observe::{FORGETTING_KEY, carried, network},
@@ -101,7 +102,7 @@ pub(crate) fn adds_tag(bridge: &Row, port: &Row, tag: i64) -> bool {
 pub(crate) fn is_plain_patch(replica: &Replica, port: &Row, name: &str, peer: &str) -> bool {
     let mut interfaces = replica.referred(port, "interfaces", Table::Interface);
     port.text("name") == name
-        && !port.boolean("protected")
+        && !is_protected_by_others(port)
         && matches!(port.text("lacp"), "" | "off")
         && interfaces
             .all(|(_, it)| is_patch(it, name, peer) && !runs_bfd(it) && it.integer("cfm_mpid").is_none())

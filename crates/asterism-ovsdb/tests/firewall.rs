@@ -19,7 +19,12 @@ fn step(step: ControllerStep) -> HostDiff {
 
 fn attach() -> HostDiff {
     let datapath_id = datapath_id(HOST, NETWORK);
-    step(ControllerStep::Attach { controller: Some(LEADER.into()), datapath_id, is_secure: true })
+    step(ControllerStep::Attach {
+        controller: Some(LEADER.into()),
+        datapath_id,
+        is_secure: true,
+        is_sealed: false,
+    })
 }
 
 fn is_attached(seen: &ObservedHost) -> bool {

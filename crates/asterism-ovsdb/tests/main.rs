@@ -12,7 +12,6 @@ mod fault;
 mod firewall;
 mod fixture;
 mod gateway;
-mod joined;
 mod picture;
 mod plugin;
 mod pool_bridge;

@@ -128,7 +128,6 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
         encrypted_by_others: BTreeMap::new(),
         largest_mtu: None,
         foreign_tunnels: BTreeSet::new(),
-        joined_interfaces: BTreeSet::new(),
         bridges: BTreeMap::from([
             (uuid(server, "bridge", "ast1"), ours.into()),
             (uuid(server, "bridge", "xenbr0"), foreign.into()),

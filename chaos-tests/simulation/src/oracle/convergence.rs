@@ -206,16 +206,20 @@ impl World {
             let wanted = networks
                 .filter(|it| it.has_flows())
                 .map(|it| (it.id, &leader, it.policy().is_some_and(|policy| policy.fails_closed()), false));
-            let shown = db.rows.firewalls.iter().map(|(network, it)| {
-                let is_apart =
-                    |port| it.tunnel_bridge.as_ref().is_some_and(|bridge| bridge.ports.contains(port));
-                (
-                    *network,
-                    &it.controller,
-                    it.is_secure,
-                    !db.rows.bridges[&it.bridge].ports.keys().all(is_apart),
-                )
-            });
+            let is_wanted =
+                |id| state.networks().get(id).is_some_and(|it| it.spans(host) && host.is_participant());
+            let shown = db.rows.firewalls.iter().filter(|(id, it)| is_wanted(*id) || !it.is_left_shut()).map(
+                |(network, it)| {
+                    let is_apart =
+                        |port| it.tunnel_bridge.as_ref().is_some_and(|bridge| bridge.ports.contains(port));
+                    (
+                        *network,
+                        &it.controller,
+                        it.is_secure,
+                        !db.rows.bridges[&it.bridge].ports.keys().all(is_apart),
+                    )
+                },
+            );
             if !shown.eq(wanted) {
                 return Err(format!("{label} has wrong firewalls: {:?}", db.rows.firewalls));
             }

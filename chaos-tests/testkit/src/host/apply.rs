@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use asterism_model::{
     BondMode, BridgeOwner, HostDiff, NetworkId, ObservedBridge, ObservedHost, ObservedInterface,
     ObservedPort, PortRole, RowUuid, TargetPort,
+    barriers::{BarrierChange, BarrierStep, HostPort},
     revalidator::{Revalidator, RevalidatorChange},
     trunk::{MAC_TABLE_SIZE, is_trunk},
 };
@@ -51,6 +52,7 @@ pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> 
             settings: asterism_model::BridgeSettings {
                 forwards_bpdus: Some(target.forwards_bpdus),
                 mac_table_size: is_trunk(target.network).then_some(MAC_TABLE_SIZE),
+                host_ports: [(target.name.clone(), own_port(target.network))].into(),
                 ..Default::default()
             },
             own_interface: Some((next_row(last_row), Some(target.mtu))),
@@ -137,8 +139,23 @@ pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> 
     if let Some(change) = diff.change_revalidator {
         rows.revalidator = revalidator_after(rows.revalidator, change);
     }
+    apply_blocks(&mut rows, diff);
     firewall_rows::apply(&mut rows, diff)?;
     Ok(rows)
+}
+
+/// Changes find this port by its name, so its uuid need not be unique.
+fn own_port(network: NetworkId) -> HostPort {
+    HostPort { port: RowUuid(u128::MAX - u128::from(network.0)), is_declared: false, is_blocked: false }
+}
+
+fn apply_blocks(rows: &mut ObservedHost, diff: &HostDiff) {
+    for BarrierChange { name, step, .. } in &diff.change_barriers {
+        let bridge = rows.bridges.values_mut().find(|bridge| bridge.settings.host_ports.contains_key(name));
+        if let Some(port) = bridge.and_then(|bridge| bridge.settings.host_ports.get_mut(name)) {
+            port.is_blocked = *step == BarrierStep::Block || port.is_blocked && *step != BarrierStep::Unblock;
+        }
+    }
 }
 
 fn revalidator_after(before: Revalidator, change: RevalidatorChange) -> Revalidator {

@@ -1,4 +1,4 @@
-//! The rows of firewalls in the model of a host's OVSDB. It has no flows and no OpenFlow ports.
+//! The rows of firewalls in the model of a host's OVSDB. It has no flows, no OpenFlow ports and no seals.
 
 use asterism_model::{
     HostDiff, NetworkId, ObservedHost,
@@ -40,15 +40,17 @@ pub(super) fn apply(rows: &mut ObservedHost, diff: &HostDiff) -> Result<(), Stri
             rows.bridges.iter().find(|(_, it)| it.network == Some(*network) && it.name == *bridge_name);
         let marked = ObservedFirewall::of(*found.ok_or("the bridge of a firewall is gone")?.0);
         match step.clone() {
-            ControllerStep::Attach { controller, datapath_id, is_secure } => {
+            ControllerStep::Attach { controller, datapath_id, is_secure, is_sealed } => {
                 let datapath_id = Some(datapath_id);
-                rows.firewalls
-                    .insert(*network, ObservedFirewall { controller, datapath_id, is_secure, ..marked });
+                rows.firewalls.insert(
+                    *network,
+                    ObservedFirewall { controller, datapath_id, is_secure, is_sealed, ..marked },
+                );
             }
             ControllerStep::Detach => {
-                rows.firewalls
-                    .entry(*network)
-                    .and_modify(|it| *it = ObservedFirewall { is_secure: true, ..marked });
+                rows.firewalls.entry(*network).and_modify(|it| {
+                    *it = ObservedFirewall { is_secure: true, is_sealed: it.is_sealed, ..marked }
+                });
             }
             ControllerStep::Release => {
                 let is_emptied = rows.firewalls.remove(network).is_none_or(|it| it.is_secure && !rows.lags);

@@ -291,7 +291,6 @@ pub fn empty() -> ObservedHost {
         encrypted_by_others: BTreeMap::new(),
         largest_mtu: None,
         foreign_tunnels: BTreeSet::new(),
-        joined_interfaces: BTreeSet::new(),
         pool_bridges: BTreeMap::new(),
         site_bridges: gateway_rows::site_bridges(),
         vlan_ports: BTreeMap::new(),

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     base::id::{HostId, NetworkId, RowUuid, XapiUuid},
     switch::{
+        barriers::BarrierChange,
         firewall_rows::ControllerChange,
         gateway_bridge::GatewayBridgeChange,
         gateway_rows::VlanPlace,
@@ -19,7 +20,8 @@ use crate::{
 };
 
 /// The changes of one host, applied as one OVSDB transaction. It names only our rows, except for rows of an
-/// adopted network that are taken over or removed. It never removes a row that it adds again unchanged.
+/// adopted network that are taken over or removed, and for [barriers](crate::barriers). It never removes a
+/// row that it adds again unchanged.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostDiff {
     pub host: HostId,
@@ -42,6 +44,7 @@ pub struct HostDiff {
     pub flush_link_ends: Vec<(NetworkId, LinkEnd)>,
     pub change_bridges: Vec<BridgeChange>,
     pub change_controllers: Vec<ControllerChange>,
+    pub change_barriers: Vec<BarrierChange>,
     pub change_path_bridge: Option<PathBridgeChange>,
     pub change_revalidator: Option<RevalidatorChange>,
     /// Whether the switch is asked for a confirmation even if no row changes, to learn whether it runs.
@@ -72,6 +75,7 @@ impl HostDiff {
             flush_link_ends: Vec::new(),
             change_bridges: Vec::new(),
             change_controllers: Vec::new(),
+            change_barriers: Vec::new(),
             change_path_bridge: None,
             change_revalidator: None,
             asks_switch: false,
@@ -112,6 +116,7 @@ impl HostDiff {
             + self.flush_link_ends.len()
             + self.change_bridges.len()
             + self.change_controllers.len()
+            + self.change_barriers.iter().filter(|change| change.port.is_some()).count()
             + usize::from(self.change_path_bridge.is_some())
             + usize::from(self.change_revalidator.is_some())
             + usize::from(self.asks_switch)

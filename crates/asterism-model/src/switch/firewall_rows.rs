@@ -33,6 +33,15 @@ pub struct ObservedFirewall {
     /// `Bridge.other_config:datapath-id`.
     pub datapath_id: Option<u64>,
     pub is_secure: bool,
+    /// Whether the bridge is marked as one that must never forward without rules.
+    #[serde(default)]
+    pub is_sealed: bool,
+    /// The names of the ports that are not `protected`, apart from tunnels.
+    #[serde(default)]
+    pub open_ports: BTreeMap<RowUuid, String>,
+    /// The names of the ports that Asterism has [sealed](crate::barriers).
+    #[serde(default)]
+    pub sealed_ports: BTreeMap<RowUuid, String>,
     /// The OpenFlow port of the link, if that is correct and the only way to other hosts.
     pub patch: Option<u32>,
     /// The OpenFlow ports of [`ObservedBridge::guests`] that the switch has opened.
@@ -87,7 +96,7 @@ pub struct ControllerChange {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ControllerStep {
     /// Marks the bridge, and makes it call the controller, if there is one.
-    Attach { controller: Option<String>, datapath_id: u64, is_secure: bool },
+    Attach { controller: Option<String>, datapath_id: u64, is_secure: bool, is_sealed: bool },
     /// Removes the controller, and makes the bridge secure.
     Detach,
     /// Ends the secure fail mode, and removes the firewall's mark. The switch must have applied
@@ -103,11 +112,19 @@ impl ObservedFirewall {
             controller: None,
             datapath_id: None,
             is_secure: false,
+            is_sealed: false,
+            open_ports: BTreeMap::new(),
+            sealed_ports: BTreeMap::new(),
             patch: None,
             ofports: BTreeMap::new(),
             vlans: BTreeMap::new(),
             tunnel_bridge: None,
         }
+    }
+
+    /// Whether the bridge has lost its network, and stays shut for the VMs that remain on it.
+    pub fn is_left_shut(&self) -> bool {
+        self.is_sealed && self.is_secure && self.datapath_id.is_none() && self.controller.is_none()
     }
 }
 

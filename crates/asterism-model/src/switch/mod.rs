@@ -1,6 +1,7 @@
 //! The rows of Open vSwitch on one host: which it should have ([`target`]), which it has ([`observed`]), and
 //! the changes between them ([`diff`]). None of this is replicated.
 
+pub mod barriers;
 pub mod diff;
 pub mod fence;
 pub mod firewall_rows;

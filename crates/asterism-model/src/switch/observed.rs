@@ -18,6 +18,7 @@ use crate::{
         network::Vni,
     },
     switch::{
+        barriers::HostPort,
         fence::StoredFence,
         firewall_rows::ObservedFirewall,
         gateway_bridge::TrunkGateways,
@@ -70,10 +71,6 @@ pub struct ObservedHost {
     /// Tunnels that are not ours, nor on a bridge that a network was adopted with.
     #[serde(default)]
     pub foreign_tunnels: BTreeSet<ForeignTunnel>,
-    /// The host's own interfaces that take part in a network. They follow from counters, which are read apart
-    /// from the rows.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub joined_interfaces: BTreeSet<JoinedInterface>,
     /// Our bridges, bridges that a pool created for our networks, and foreign bridges with a port of ours.
     pub bridges: BTreeMap<RowUuid, Shared<ObservedBridge>>,
     /// The other bridges that a pool made. A network that may be adopted is found on one of them.
@@ -137,16 +134,6 @@ impl ObservedHost {
             }
         }
     }
-}
-
-/// Schema: `Interface` of type `internal` that is no VM's, is up in a network's bridge, and has sent frames.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct JoinedInterface {
-    /// A network or a trunk.
-    pub network: NetworkId,
-    pub name: String,
-    /// Whether its bridge is only for tunnels: that of a trunk, or a firewall's tunnel bridge.
-    pub is_beside_tunnels: bool,
 }
 
 /// Schema: `Interface`, a foreign tunnel.
@@ -244,6 +231,9 @@ pub struct BridgeSettings {
     pub tagged: BTreeSet<String>,
     /// Ports of VMs whose `trunks` exclude frames without a VLAN tag.
     pub trunks: BTreeSet<String>,
+    /// The ports that lead into the host, by name.
+    #[serde(default)]
+    pub host_ports: BTreeMap<String, HostPort>,
 }
 
 /// Whether an id is a number, as in Proxmox VE. Such an id of a VM is unique only in its pool, and that of an

@@ -39,6 +39,8 @@ pub struct HostTarget {
     pub bridges: BTreeMap<NetworkId, TargetBridge>,
     /// Whether the host should have a value for [`max-revalidator`](crate::revalidator).
     pub needs_revalidator: bool,
+    /// Whether its ports get [barriers](crate::barriers), also on bridges that no target contains.
+    pub has_barriers: bool,
 }
 
 /// A network's private bridge on one host (schema: `Bridge`).

@@ -8,7 +8,9 @@ use serde_json::{Value, json};
 
 use super::{Builder, ChangeRefusal, bridge::NamedBridges, mark};
 use crate::{
-    firewall::{BACKOFF_MS, CONTROLLER_COLUMNS, DATAPATH_KEY, FIREWALL_KEY, PROTOCOLS, our_controllers},
+    firewall::{
+        BACKOFF_MS, CONTROLLER_COLUMNS, DATAPATH_KEY, FIREWALL_KEY, PROTOCOLS, SEALED, our_controllers,
+    },
     schema::Table,
     transaction::{mutate, update},
     value::{map_json, uuid_json},
@@ -30,7 +32,7 @@ impl Builder<'_> {
                 json!(["other_config", "delete", ["set", [DATAPATH_KEY]]]),
             ];
             let columns = match step {
-                ControllerStep::Attach { controller, datapath_id, is_secure } => {
+                ControllerStep::Attach { controller, datapath_id, is_secure, is_sealed } => {
                     if let Some(target) = controller {
                         mutations.push(json!([
                             "controller",
@@ -40,7 +42,9 @@ impl Builder<'_> {
                     }
                     let id = map_json([(DATAPATH_KEY, format!("{datapath_id:016x}"))]);
                     mutations.push(json!(["other_config", "insert", id]));
-                    mutations.push(json!(["external_ids", "insert", map_json([(FIREWALL_KEY, "true")])]));
+                    let mark = map_json([(FIREWALL_KEY, if *is_sealed { SEALED } else { "true" })]);
+                    mutations.push(json!(["external_ids", "delete", ["set", [FIREWALL_KEY]]]));
+                    mutations.push(json!(["external_ids", "insert", mark]));
                     json!({ "fail_mode": ["set", is_secure.then_some("secure").as_slice()], "protocols": ["set", PROTOCOLS] })
                 }
                 ControllerStep::Detach => json!({ "fail_mode": "secure" }),

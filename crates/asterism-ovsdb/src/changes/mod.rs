@@ -12,10 +12,11 @@
 //! `next_cfg`, as `ovs-vsctl` does, and the switch copies it to `cur_cfg` when it is done (schema:
 //! `Open_vSwitch`).
 //!
-//! *Invariant:* a diff that names a foreign row is refused. There are three exceptions: our port may be
-//! removed from a foreign bridge, a gateway's access ports are added to one, and the rows of Xen Orchestra's
-//! plugin on the bridge of an adopted network are taken over.
+//! *Invariant:* a diff that names a foreign row is refused. There are four exceptions: our port may be
+//! removed from a foreign bridge, a gateway's access ports are added to one, the ports of a network's bridge
+//! get barriers, and the rows of Xen Orchestra's plugin on the bridge of an adopted network are taken over.
 
+mod barriers;
 mod bridge;
 mod firewall;
 mod gateway;
@@ -145,6 +146,9 @@ impl Builder<'_> {
             self.change_bridge(change)?;
         }
         self.change_controllers(diff)?;
+        for change in &diff.change_barriers {
+            self.change_barrier(change)?;
+        }
         if let Some(change) = &diff.change_path_bridge {
             self.change_path_bridge(change)?;
         }

@@ -152,7 +152,7 @@ fn has_our_rows(picture: &ObservedHost) -> bool {
         || picture.path_bridge.as_ref().is_some_and(|bridge| !bridge.has_foreign_ports)
         || !picture.trunk_links.is_empty()
         || picture.revalidator.is_marked
-        || !picture.firewalls.is_empty()
+        || picture.firewalls.values().any(|firewall| !firewall.is_left_shut())
         || picture.bridges.values().any(|bridge| {
             bridge.owner != BridgeOwner::Pool && bridge.network.is_some() || !bridge.ports.is_empty()
         })

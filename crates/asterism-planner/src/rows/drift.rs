@@ -2,6 +2,7 @@
 
 use asterism_model::{
     HostDiff, HostId, NetworkId, ObservedHost,
+    barriers::{BarrierChange, BarrierStep},
     firewall_rows::{ControllerChange, ControllerStep, tunnel_bridge_name},
     gateway::{patch_name, vlan_port_name},
     gateway_bridge::{GatewayBridgeChange, gateway_bridge_name},
@@ -95,6 +96,17 @@ fn controller_line(change: &ControllerChange) -> String {
     format!("~ bridge {}: {what}", change.bridge_name)
 }
 
+/// The line of a new bridge stands for its own port too.
+fn barrier_line(change: &BarrierChange) -> Option<String> {
+    let what = match change.step {
+        BarrierStep::Block => "keeps the host out of the network",
+        BarrierStep::Unblock => "lets the host into the network",
+        BarrierStep::Seal => "gets only what the firewall allows",
+        BarrierStep::Unseal => "no longer depends on the firewall",
+    };
+    change.port.map(|_| format!("~ port {}: {what}", change.name))
+}
+
 /// Describes a diff, one row per line.
 pub fn lines(diff: &HostDiff) -> Vec<String> {
     let mut lines = Vec::new();
@@ -119,6 +131,7 @@ pub fn lines(diff: &HostDiff) -> Vec<String> {
     lines.extend(diff.change_revalidator.map(revalidator_line));
     lines.extend(diff.add_trunk_links.iter().map(|(member, trunk)| link_line(*member, *trunk)));
     lines.extend(diff.change_controllers.iter().map(controller_line));
+    lines.extend(diff.change_barriers.iter().filter_map(barrier_line));
     lines.extend(
         diff.flush_link_ends
             .iter()

@@ -79,7 +79,8 @@ impl<'a> Targets<'a> {
         let has_network = |host: &Host| state.networks_and_trunks_at(host.id).any(|it| it.spans(host));
         let needs_revalidator =
             state.sets_max_revalidator() && self.members.get(host).is_some_and(has_network);
-        HostTarget { host, revision: state.revision(), bridges, needs_revalidator }
+        let has_barriers = state.level() >= FeatureLevel::BARRIERS;
+        HostTarget { host, revision: state.revision(), bridges, needs_revalidator, has_barriers }
     }
 
     /// A network's bridge on a host. The bridge exists from the start, so that VMs can use it. Its tunnels

@@ -109,6 +109,7 @@ proptest! {
             take(&mut rest.add_trunk_links, &found.diff.add_trunk_links);
             take(&mut rest.remove_ports, &found.diff.remove_ports);
             take(&mut rest.change_bridges, &found.diff.change_bridges);
+            take(&mut rest.change_barriers, &found.diff.change_barriers);
             take(&mut rest.change_controllers, &found.diff.change_controllers);
             take(&mut rest.change_ports, &found.diff.change_ports);
             take(&mut rest.change_interfaces, &found.diff.change_interfaces);

@@ -215,7 +215,12 @@ fn a_duplicate_that_the_firewall_cuts_off_is_one_alarm_for_one_vm() {
 #[test]
 fn a_host_that_dies_with_the_leader_is_named_with_its_recorded_vms() {
     let mut world = site(1, "");
-    let vm = LastVm { network: NetworkId(1), port: "web".into(), guest: ObservedGuest::default() };
+    let vm = LastVm {
+        network: NetworkId(1),
+        port: "web".into(),
+        guest: ObservedGuest::default(),
+        is_last_that_fits: false,
+    };
     let report = Report { number: 1, last_vms: [(C, [vm].into())].into(), ..Report::default() };
     world.operate("level 7");
     world.commit(Operation::RecordHistory { epoch: world.state().epoch(), report: report.into() });

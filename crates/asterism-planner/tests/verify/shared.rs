@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use asterism_model::{ObservedBridge, ObservedGuest, Qinq, observed::JoinedInterface};
+use asterism_model::{ObservedBridge, ObservedGuest, Qinq};
 use asterism_planner::{Delays, Kill, Targets, drift, explain, verify::SlowFailover};
 
 use super::{traffic::waits, *};
@@ -117,22 +117,6 @@ fn a_foreign_port_beside_the_tunnels_breaks_all_members() {
     assert!(
         waits(&world, world.state().networks()[&RED].revision)[0].starts_with("network red: not isolated")
     );
-}
-
-#[test]
-fn an_interface_of_the_host_exposes_the_networks_of_its_bridge() {
-    let mut world = sharing();
-    let trunk = world.state().owner_id(RED);
-    for (network, exposed) in [(GREEN, &[GREEN][..]), (trunk, &MEMBERS)] {
-        let joined = JoinedInterface { network, name: "own".into(), is_beside_tunnels: network == trunk };
-        doctor(&mut world, "p/c", |rows| rows.joined_interfaces = [joined.clone()].into());
-        let [problem] = &faults(&world, None)[..] else { panic!("{:?}", faults(&world, None)) };
-        assert_eq!((problem.severity, problem.kind), (Severity::Broken, Kind::Exposed));
-        assert_eq!(Vec::from_iter(problem.networks()), exposed);
-        assert!(problem.remedy.contains("`ip link set own down` on p/c"), "{problem:?}");
-        assert_eq!(problem.remedy.contains("vm-id"), network != trunk);
-        assert_eq!(faults(&world, Some(RED)).len(), usize::from(network == trunk));
-    }
 }
 
 #[test]

@@ -90,8 +90,7 @@ kinds! {
     PoolsApart: Networks, "check the link, the routes and the firewalls between them; SITES: Alarms";
     /// The link between two pools loses test packets, or the leader has raised its BFD multiplier.
     LossyLink: Networks, "check the link's load and errors; SITES: Alarms";
-    /// The bridge of shared tunnels has a foreign port, which reaches all of their networks. Or a host's own
-    /// interface takes part in a network.
+    /// The bridge of shared tunnels has a foreign port, which reaches all of their networks.
     Exposed: Networks;
     /// Hosts drop frames with a VM's own VLAN tag in shared tunnels.
     GuestTags: Hosts;

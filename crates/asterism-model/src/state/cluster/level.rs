@@ -47,7 +47,7 @@ impl FeatureLevel {
     /// The level of versions without levels, and the default of a state.
     pub const FIRST: Self = Self(1);
     /// The highest level that this program understands.
-    pub const HIGHEST: Self = Self(7);
+    pub const HIGHEST: Self = Self(8);
 
     pub fn number(self) -> u32 {
         self.0
@@ -165,11 +165,14 @@ features! {
     7 as OUTSIDE, "the selector `outside` in a firewall", |operation| matches!(operation, Operation::ChangeFirewall(change) if change.edits.iter().any(Edit::lists_outside));
     7 as UNSEEN_RULES, "stricter rules that stay pending under a new leader", |operation| matches!(operation, Operation::RecordSeen(seen) if !seen.rules.is_empty());
     7 as SUBNETS, "subnets, which give VMs their addresses", is_about_subnets;
+    8 as CUT_LISTS, "marking an incomplete list of a host's VMs", has_cut_list;
 
     // No operation needs the rest. An older leader would remove these settings from the hosts' tunnels.
     3 as GUESTS_BFD, "BFD between guests", |_| false;
     3 as GRE_OVER_IPV6, "GRE over IPv6 in the hosts' kernels", |_| false;
     5 as MARKED_BFD, "a DSCP for BFD between pools", |_| false;
+    // An older leader would neither add nor remove these columns of ports.
+    8 as BARRIERS, "keeping hosts out of their networks, and ports shut while a switch lacks its rules", |_| false;
     // An older leader would release a network without restoring the plugin's keys.
     3 as HIDDEN_NETWORKS, "protection of adopted networks from Xen Orchestra's SDN controller", |_| false;
     // An older leader would replace a tunnel object that names another PIF than its VLAN.
@@ -182,6 +185,7 @@ features! {
     6 as SHARED_GATEWAYS, "gateways on shared tunnels", |_| false;
     7 as NEW_HOSTS_AFTER_RESTORE, "remembering after a restore which hosts have never answered", |_| false;
     5 as KEPT_DRAINS, "hosts that stay drained when their removal is undone", |_| false;
+    8 as SAFE_FIREWALLS, "firewalls that fail closed, and protection of VMs' addresses", |_| false;
 }
 
 fn is_about_pool_links(operation: &Operation) -> bool {
@@ -190,6 +194,12 @@ fn is_about_pool_links(operation: &Operation) -> bool {
         return faults.any(|fault| fault.is_about_pools());
     }
     matches!(operation, Operation::SetBfdMultiplier { .. })
+}
+
+fn has_cut_list(operation: &Operation) -> bool {
+    let Operation::RecordHistory { report, .. } = operation else { return false };
+    let of_outages = report.begun.iter().flat_map(|outage| &outage.vms);
+    report.last_vms.values().flat_map(|vms| vms.iter()).chain(of_outages).any(|vm| vm.is_last_that_fits)
 }
 
 /// Whether the operation sets `measure_paths`, or replaces a center that loses test packets.

@@ -363,7 +363,6 @@ mod checked;
 mod duplicates;
 mod flapping;
 mod gateway;
-mod joined;
 mod late_learning;
 mod links;
 mod paths;

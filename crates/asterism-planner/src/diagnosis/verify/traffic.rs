@@ -14,7 +14,6 @@ const MAX_NAMED_PORTS: usize = 3;
 impl Inspector<'_> {
     pub(super) fn inspect_traffic(&mut self, host: HostId, label: &str) {
         let Some(picture) = self.view.evidence.pictures.get(&host).cloned() else { return };
-        self.inspect_joined(label, &picture, Place::host(host));
         for bridge in picture.bridges.values() {
             let network = bridge.network.filter(|network| self.scope.contains(*network));
             if let Some(network) = network {
@@ -79,6 +78,21 @@ impl Inspector<'_> {
             self.report_with(Harm::Risk, Kind::FramesLost, place, text, remedy);
         }
         self.inspect_ports(label, bridge, place);
+        self.inspect_host_ports(label, bridge, place);
+    }
+
+    /// A further internal port may be that of a container, whose operator needs to know why it gets nothing.
+    fn inspect_host_ports(&mut self, label: &str, bridge: &ObservedBridge, place: Place) {
+        let blocked = bridge.settings.host_ports.iter().filter(|(_, port)| port.is_blocked);
+        for (name, _) in blocked.filter(|(name, _)| bridge.guests.contains_key(*name)) {
+            let text = format!("{label}: port {name} is cut off, since it is an interface of the host");
+            let remedy = format!(
+                "if it belongs in the network, run `ovs-vsctl set Interface {name} external_ids:vm-id={name}` on \
+                 {label}"
+            );
+            let problem = place.problem(Harm::None, Kind::FramesLost, text, remedy);
+            self.verification.problems.push(Problem { ports: vec![name.clone()], ..problem });
+        }
     }
 
     /// Reports mirrors and VLAN settings that stop frames. On VMs' ports they may be intended, so they are

@@ -11,7 +11,7 @@ use asterism_model::{
     firewall_rows::{ControllerChange, ControllerStep, datapath_id, tunnel_bridge_name},
 };
 
-use super::{Conflict, HostDiffer};
+use super::{Conflict, HostDiffer, barriers::must_be_sealed};
 use crate::{base::scope::Scope, evidence::picture::same_datapath};
 
 /// The picture in which each network in `scope` that has a firewall shows its two bridges separately: the
@@ -114,17 +114,19 @@ impl HostDiffer<'_> {
             let Some(wanted) = bridge.firewall else { continue };
             let (datapath_id, is_secure) = (datapath_id(target.host, network), wanted.is_secure);
             let shown = observed.firewalls.get(&network);
+            let is_sealed = must_be_sealed(target, network, shown);
             // A leader that does not listen yet leaves a correct row as it is.
             let kept = shown.and_then(|it| it.controller.as_ref()).filter(|it| !it.is_empty());
             let controller = observed.callback.as_ref().or(kept).cloned();
             let is_right = shown.is_some_and(|it| {
-                (&it.controller, it.datapath_id, it.is_secure) == (&controller, Some(datapath_id), is_secure)
+                (&it.controller, it.datapath_id, it.is_secure, it.is_sealed)
+                    == (&controller, Some(datapath_id), is_secure, is_sealed)
             });
             if !is_right && self.will_have_bridge(network, &bridge.name) {
                 self.push_controller_step(
                     network,
                     &bridge.name,
-                    ControllerStep::Attach { controller, datapath_id, is_secure },
+                    ControllerStep::Attach { controller, datapath_id, is_secure, is_sealed },
                 );
             }
         }
@@ -139,7 +141,7 @@ impl HostDiffer<'_> {
             self.result.diff.release_bridges.retain(|release| release.network != network);
             if shown.controller.is_some() || shown.datapath_id.is_some() || !shown.is_secure {
                 self.push_controller_step(network, &bridge.name, ControllerStep::Detach);
-            } else if !observed.lags {
+            } else if !observed.lags && !must_be_sealed(target, network, Some(shown)) {
                 self.push_controller_step(network, &bridge.name, ControllerStep::Release);
             }
         }

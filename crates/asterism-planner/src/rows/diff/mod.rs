@@ -1,10 +1,10 @@
 //! Compares target and observed rows of a host.
 //!
 //! A diff changes only rows with our key (the mark of Asterism's rows), except on the bridge of an adopted
-//! network, and for `forward-bpdu` and the firewall on a bridge that a pool made for us. A row that differs
-//! is changed in place; no row is removed to be added again unchanged. A port is identified by its tunnels,
-//! not by its name. Where a foreign row prevents a change, the diff omits the change and reports a
-//! [`Conflict`].
+//! network, for `forward-bpdu` and the firewall on a bridge that a pool made for us, and for barriers. A row
+//! that differs is changed in place; no row is removed to be added again unchanged. A port is identified by
+//! its tunnels, not by its name. Where a foreign row prevents a change, the diff omits the change and reports
+//! a [`Conflict`].
 
 use std::{
     borrow::Cow,
@@ -22,6 +22,7 @@ use crate::{base::scope::Scope, evidence::picture::same_datapath};
 use matching::PortMatches;
 
 mod adopted_bridge;
+mod barriers;
 mod carriers;
 mod firewall;
 mod gateway;
@@ -137,6 +138,7 @@ pub fn diff_within(scope: &Scope, target: &HostTarget, observed: &ObservedHost) 
     differ.compare_vlans(scope, &target, vlans);
     differ.compare_probes(scope, &target);
     differ.compare_trunk_links(scope, &target);
+    differ.compare_barriers(scope, &target);
     differ.result.diff.change_revalidator = observed.revalidator.change(target.needs_revalidator);
     differ.result
 }

@@ -10,8 +10,9 @@ use asterism_api::{
     v1::{self, resource_change::Action},
 };
 use asterism_client::{view::config_changes::ConfigChangesView, wait::goals};
-use asterism_model::config::{Configuration, Resource};
+use asterism_model::config::{Configuration, FirewallConfig, Resource};
 use axum::http::StatusCode;
+use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -27,7 +28,8 @@ use crate::{
 const ATTEMPTS: usize = 16;
 
 /// Fields that keep their value if they are omitted, so that a patch can't remove them. So do all settings.
-const WITHOUT_DEFAULT: [&str; 5] = ["mtu", "requested_vni", "tunnels", "datapath", "standing"];
+const WITHOUT_DEFAULT: [&str; 7] =
+    ["mtu", "requested_vni", "tunnels", "datapath", "standing", "is_encrypted", "authentication"];
 
 enum Edit {
     Replace(Value),
@@ -212,9 +214,12 @@ fn prepare<O: Object>(
             }
             let had_firewall = body.get("firewall").is_some();
             json_patch::merge(&mut body, patch);
-            // A configuration without this field would keep the firewall.
+            // A configuration without these fields would keep what the patch has removed.
             if had_firewall && body.get("firewall").is_none() {
                 body["firewall"] = "none".into();
+            } else if let Ok(mut firewall) = FirewallConfig::deserialize(&body["firewall"]) {
+                firewall.make_explicit();
+                body["firewall"] = json!(firewall);
             }
             resource::to_request::<O>(resource, body)?
         }

@@ -48,7 +48,7 @@ impl Configuration {
     pub fn explicit(state: &NetworkState) -> Self {
         let (mut all, has) = (Self::of(state), |level| state.level >= level);
         for network in all.networks.iter_mut().filter(|_| has(FeatureLevel::FIREWALL)) {
-            network.firewall.get_or_insert(FirewallConfig(None));
+            network.firewall.get_or_insert(FirewallConfig::NONE).make_explicit();
             network.tunnels.get_or_insert(TunnelMode::Own);
         }
         let ClusterSettings {
@@ -89,7 +89,7 @@ impl Configuration {
             if let Some(Err(problem)) = subnet.as_ref().map(Subnet::check_limits) {
                 return Err(Refusal::Subnet { network: name.clone(), problem }.of(&resource()));
             }
-            let Some(FirewallConfig(Some(policy))) = firewall else { return Ok(()) };
+            let Some(policy) = firewall.as_ref().and_then(FirewallConfig::written) else { return Ok(()) };
             let refuse = |problem| Refusal::Firewall { network: name.clone(), problem };
             policy.check_limits(true).map_err(|problem| refuse(problem).of(&resource()))
         })
@@ -216,8 +216,8 @@ impl NetworkConfig {
             shape: network.shape.into(),
             resilience: network.resilience,
             detection: network.detection,
-            is_encrypted: network.is_encrypted,
-            authentication: network.authentication,
+            is_encrypted: Some(network.is_encrypted),
+            authentication: Some(network.authentication),
             pools: pools.collect(),
             preferred_pool: network.preferred_pool.map(|pool| state.pool_name(pool)),
             gateway: network.gateway.clone(),
@@ -226,7 +226,7 @@ impl NetworkConfig {
                 .contains(&TunnelMode::Shared)
                 .then_some(network.tunnels),
             subnet: network.subnet().cloned(),
-            firewall: network.policy().map(|policy| FirewallConfig(Some(policy.clone()))),
+            firewall: network.policy().map(|policy| FirewallConfig::of(policy.clone())),
         }
     }
 }

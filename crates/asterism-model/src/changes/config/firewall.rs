@@ -1,16 +1,7 @@
-//! A network's firewall in a configuration, and the difference between two policies.
+//! The difference between two policies of a firewall.
 
-use std::{
-    borrow::Cow,
-    collections::BTreeMap,
-    fmt::{self, Display},
-};
+use std::{collections::BTreeMap, fmt::Display};
 
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use serde::{
-    Deserialize, Deserializer, Serialize, Serializer,
-    de::{Error, MapAccess, Unexpected, Visitor, value::MapAccessDeserializer},
-};
 use serde_json::Value;
 
 use super::{FieldChange, NetworkConfig};
@@ -21,59 +12,6 @@ use crate::{
         requests::refusal::Listing,
     },
 };
-
-/// A policy, or the word `none`. Neither a missing key nor an empty value may remove a firewall.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FirewallConfig(pub Option<Shared<Policy>>);
-
-const NONE: &str = "none";
-
-impl Serialize for FirewallConfig {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match &self.0 {
-            Some(policy) => policy.serialize(serializer),
-            None => serializer.serialize_str(NONE),
-        }
-    }
-}
-
-impl<'de> Deserialize<'de> for FirewallConfig {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(PolicyOrNone)
-    }
-}
-
-struct PolicyOrNone;
-
-impl<'de> Visitor<'de> for PolicyOrNone {
-    type Value = FirewallConfig;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the keys `mode` and `default`, or `none` to remove the firewall")
-    }
-
-    fn visit_str<E: Error>(self, text: &str) -> Result<Self::Value, E> {
-        if text == NONE {
-            Ok(FirewallConfig(None))
-        } else {
-            Err(E::invalid_value(Unexpected::Str(text), &self))
-        }
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Self::Value, A::Error> {
-        Ok(FirewallConfig(Some(Policy::deserialize(MapAccessDeserializer::new(map))?.into())))
-    }
-}
-
-impl JsonSchema for FirewallConfig {
-    fn schema_name() -> Cow<'static, str> {
-        "FirewallConfig".into()
-    }
-
-    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        json_schema!({"anyOf": [generator.subschema_for::<Policy>(), {"type": "string", "enum": [NONE]}]})
-    }
-}
 
 impl NetworkConfig {
     /// The fields that are compared as JSON. [`changes`] compares the firewall, rule by rule.

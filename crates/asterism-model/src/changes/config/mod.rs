@@ -7,7 +7,9 @@ mod change;
 mod difference;
 mod export;
 mod firewall;
+mod firewall_config;
 mod impact;
+mod omissions;
 mod plan;
 mod preconditions;
 mod schema;
@@ -21,7 +23,7 @@ pub use crate::state::requests::identity::{AdoptionIdentity, Identity, NetworkId
 pub use crate::state::requests::resource::Resource;
 pub use change::{Action, Change, FieldChange, all_changes, changes};
 pub(crate) use difference::ResourceBefore;
-pub use firewall::FirewallConfig;
+pub use firewall_config::FirewallConfig;
 pub use impact::{Impact, Scope};
 pub use plan::{ConfigError, Plan, Prune, Request, TestedAccess, plan};
 pub use schema::NAME_PATTERN;

@@ -6,8 +6,8 @@ use std::{
 };
 
 use super::{
-    ConfigError, FirewallConfig, HostConfig, NetworkConfig, NetworkIdentity, PoolConfig, Request, Resource,
-    SettingsConfig, Step, TransportConfig,
+    ConfigError, HostConfig, NetworkConfig, NetworkIdentity, PoolConfig, Request, Resource, SettingsConfig,
+    Step, TransportConfig,
 };
 use crate::{
     base::{name::Name, shared::Shared},
@@ -218,13 +218,19 @@ impl StepCollector<'_> {
             return self.update_network(resource, wanted, current);
         }
         let (state, network) = (self.state, wanted.name.clone());
+        let exported = self.exported(wanted)?;
+        let deleted =
+            state.deleted.iter().find(|it| exported.as_ref().is_some_and(|ids| ids.id == it.identity.id));
         let mut spec = wanted.spec()?;
+        if let Some(DeletedNetwork { spec: former, .. }) = deleted {
+            (spec.is_encrypted, spec.authentication) =
+                wanted.encryption(former.is_encrypted, former.authentication);
+        }
         // Older versions do not know the field.
         spec.tunnels.take_if(|it| *it == TunnelMode::Own && state.level < FeatureLevel::SHARED_TUNNELS);
-        let exported = self.exported(wanted)?;
         let operation = match exported.map(|identity| (state.networks().get(&identity.id), identity)) {
             Some((None, identity)) => {
-                self.firewall(resource, wanted, state.deleted_policy(identity.id));
+                self.firewall(resource, wanted, state.deleted_policy(identity.id))?;
                 Operation::RestoreNetwork { network, from: Some(DeletedNetwork::new(spec, identity).into()) }
             }
             // If the other name stays, the file is a copy that defines a further network.
@@ -237,7 +243,7 @@ impl StepCollector<'_> {
                 return self.update_network(resource, wanted, other);
             }
             Some((Some(_), _)) | None => {
-                self.firewall(resource, wanted, None);
+                self.firewall(resource, wanted, None)?;
                 Operation::CreateNetwork(spec)
             }
         };
@@ -245,13 +251,21 @@ impl StepCollector<'_> {
         Ok(())
     }
 
-    fn firewall(&mut self, resource: &Resource, wanted: &NetworkConfig, current: Option<&Shared<Policy>>) {
-        let Some(FirewallConfig(policy)) = &wanted.firewall else { return };
+    fn firewall(
+        &mut self,
+        resource: &Resource,
+        wanted: &NetworkConfig,
+        current: Option<&Shared<Policy>>,
+    ) -> Result<(), ConfigError> {
+        let Some(firewall) = &wanted.firewall else { return Ok(()) };
+        let current = current.map(|policy| &**policy);
+        let policy = firewall.applied_to(resource, current)?;
         if policy.as_ref() != current {
-            let edits = vec![policy.as_deref().cloned().map_or(Edit::Remove, Edit::Replace)];
+            let edits = vec![policy.map_or(Edit::Remove, Edit::Replace)];
             let change = FirewallChange { network: wanted.name.clone(), edits };
             self.push(Phase::Firewalls, resource, Operation::ChangeFirewall(change));
         }
+        Ok(())
     }
 
     /// The ids that this cluster had for the network when the configuration was exported.
@@ -290,7 +304,9 @@ impl StepCollector<'_> {
             let in_use = self.state.vni_of(current).map_or_else(|| "automatic".into(), |it| it.to_string());
             immutable(resource, "requested_vni", in_use, vni.to_string())?;
         }
-        self.firewall(resource, wanted, current.policy());
+        self.firewall(resource, wanted, current.policy())?;
+        wanted.check_omissions(resource, current)?;
+        let (is_encrypted, authentication) = wanted.encryption(current.is_encrypted, current.authentication);
         let current = NetworkConfig::of(self.state, current);
         let mut set_pools = attachments(resource, wanted)?;
         set_pools.retain(|pool, _| current.pools.get(pool) != wanted.pools.get(pool));
@@ -302,8 +318,8 @@ impl StepCollector<'_> {
             resilience: changed(&current.resilience, &wanted.resilience),
             detection: changed(&current.detection, &wanted.detection),
             shape: changed(&current.shape, &wanted.shape).map(Into::into),
-            is_encrypted: changed(&current.is_encrypted, &wanted.is_encrypted),
-            authentication: changed(&current.authentication, &wanted.authentication),
+            is_encrypted: changed(&current.is_encrypted, &Some(is_encrypted)).flatten(),
+            authentication: changed(&current.authentication, &Some(authentication)).flatten(),
             set_pools,
             remove_pools: removed_keys(&current.pools, &wanted.pools),
             prefer_hosts: BTreeMap::new(),
@@ -353,8 +369,8 @@ impl NetworkConfig {
             shape: self.shape.into(),
             pools: attachments(&Resource::Network(self.name.clone()), self)?,
             preferred_pool: self.preferred_pool.clone(),
-            is_encrypted: self.is_encrypted,
-            authentication: self.authentication,
+            is_encrypted: self.is_encrypted.unwrap_or_default(),
+            authentication: self.authentication.unwrap_or_default(),
             gateway: self.gateway.clone(),
             tunnels: self.tunnels,
             subnet: self.subnet.clone().map(Box::new),

@@ -163,10 +163,13 @@ pub struct NetworkConfig {
     pub resilience: Resilience,
     #[serde(default)]
     pub detection: Detection,
-    #[serde(default, deserialize_with = "scalars::required")]
-    pub is_encrypted: bool,
-    #[serde(default)]
-    pub authentication: Authentication,
+    /// If omitted, a network stays as it is, and a new one is not encrypted.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "scalars::present")]
+    #[schemars(with = "bool")]
+    pub is_encrypted: Option<bool>,
+    /// If omitted, an encrypted network keeps it, and any other has `keys`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub authentication: Option<Authentication>,
     #[schemars(with = "BTreeMap<String, AttachmentConfig>")]
     pub pools: BTreeMap<Name, AttachmentConfig>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -179,7 +182,7 @@ pub struct NetworkConfig {
     /// The addresses that DHCP gives to the VMs. If omitted, the network has no subnet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subnet: Option<Subnet>,
-    /// Replaces the whole firewall; `none` removes it. If omitted, a network keeps its firewall.
+    /// Replaces the firewall; `none` removes it. If omitted, a network keeps its firewall.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub firewall: Option<FirewallConfig>,
 }

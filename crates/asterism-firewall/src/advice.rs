@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
     Listing,
-    firewall::{Action, End, Firewall, Mac, Policy, Prefix, Rule, Selector},
+    firewall::{Action, End, Firewall, Mac, Policy, Prefix, Rule, Selector, Service},
 };
 
 /// The warnings about a firewall, without those that an earlier policy had too. `has_outside` says whether
@@ -25,46 +25,42 @@ pub fn advice(firewall: &Firewall, earlier: Option<&Policy>, has_outside: bool) 
     }
 
     let known = BTreeSet::from_iter(earlier.into_iter().flat_map(prefixes));
-    let new =
-        prefixes(policy).filter(|used| !known.contains(used)).map(|((action, _), prefix)| (action, prefix));
-    let (whole, narrow): (BTreeSet<_>, BTreeSet<_>) = new.partition(|(_, prefix)| prefix.length() == 0);
-    if let Some((_, prefix)) = whole.first() {
+    let new = prefixes(policy).filter(|used| !known.contains(used)).map(|(_, prefix)| prefix);
+    let (whole, narrow): (BTreeSet<_>, BTreeSet<_>) = new.partition(|prefix| prefix.length() == 0);
+    if let Some(prefix) = whole.first() {
         warnings.push(format!(
             "{prefix} matches each VM that has `addresses`, and no other VM; for all behind the gateway write \
             `outside`, and for all machines `any`"
         ));
     }
     // Beside a gateway, an `allow` for a prefix is meant for the machines there.
-    for action in [Action::Deny].into_iter().chain((!has_outside).then_some(Action::Allow)) {
-        let prefixes = Listing::from_iter(narrow.iter().filter(|(its, _)| *its == action).map(|(_, it)| it));
-        let Some(first) = prefixes.shown.first() else { continue };
+    if !has_outside && !narrow.is_empty() {
         let is_missed = |mac: Mac| !firewall.is_router(mac) && firewall.addresses_of(mac).is_empty();
         let missed = firewall.members.iter().filter(|(mac, _)| is_missed(**mac));
         let missed = Listing::from_iter(BTreeSet::from_iter(missed.map(|(_, member)| member.label())));
-        // A VM chooses its own address, so `ip:` in an `allow` would admit each of them.
-        let remedy = match action {
-            Action::Deny => format!("to match any packet by its address, write ip:{first}"),
-            Action::Allow => "name them with vm: or tag:".into(),
-        };
-        warnings.extend(
-            (!missed.is_empty())
-                .then(|| format!("{prefixes} can't match VMs without `addresses` ({missed}); {remedy}")),
-        );
+        let prefixes = Listing::from_iter(narrow);
+        // A VM chooses its own address, so `ip:` would admit each of them.
+        warnings.extend((!missed.is_empty()).then(|| {
+            format!("{prefixes} can't match VMs without `addresses` ({missed}); name them with vm: or tag:")
+        }));
+    }
+    let names_header = |rule: &&Rule| rule.ports.contains(&Service::AUTHENTICATION_HEADER);
+    let rules = Listing::from_iter(policy.rules[same..].iter().filter(names_header).map(|rule| &rule.name));
+    if !rules.is_empty() {
+        warnings.push(format!("proto/51 in {rules} matches only IPv4; {}", Service::HEADER_IS_SKIPPED));
     }
     warnings
 }
 
-/// Each prefix with the end that has it, and the action of its rule.
-fn prefixes(policy: &Policy) -> impl Iterator<Item = ((Action, &End), Prefix)> {
-    let ends = BTreeSet::from_iter(
-        policy.rules.iter().flat_map(|rule| [(rule.action, &rule.from), (rule.action, &rule.to)]),
-    );
-    ends.into_iter().flat_map(|(action, end)| {
+/// Each prefix in an `allow`, with the end that has it.
+fn prefixes(policy: &Policy) -> impl Iterator<Item = (&End, Prefix)> {
+    let allowances = policy.rules.iter().filter(|rule| rule.action == Action::Allow);
+    BTreeSet::from_iter(allowances.flat_map(|rule| [&rule.from, &rule.to])).into_iter().flat_map(|end| {
         policy.selectors_of(end).filter_map(move |selector| {
             if let Selector::Prefix(prefix) = *selector
                 && !prefix.is_multicast()
             {
-                Some(((action, end), prefix))
+                Some((end, prefix))
             } else {
                 None
             }

@@ -32,7 +32,7 @@ pub struct Counters {
     pub tracked: BTreeMap<u16, u64>,
     pub refused: Vec<Refused>,
     pub dropped: Vec<Dropped>,
-    /// The ports that the limits block now.
+    /// The ports that are blocked now.
     pub held: Vec<Dropped>,
 }
 
@@ -84,7 +84,7 @@ pub fn is_learned(flow: &FlowStats) -> bool {
             flow.value(Field::InPort).is_some_and(|port| flow.cookie == claims_cookie(port as u16))
                 && flow.instructions.is_empty()
         }
-        DROPS | HOLDS => dropped(flow).is_some() && flow.instructions.is_empty(),
+        DROPS | HOLDS | LOOPS => dropped(flow).is_some() && flow.instructions.is_empty(),
         SUSPECTS | PASSED => flow.cookie == CASE_COOKIE && flow.instructions.is_empty(),
         LOCATIONS => flow.cookie == LOCATION_COOKIE,
         WAITING => {
@@ -117,7 +117,7 @@ pub fn read(policy: &Policy, dump: &[FlowStats]) -> Counters {
             .map(refused)
             .collect(),
         dropped: table(DROPS).filter_map(dropped).collect(),
-        held: table(HOLDS).filter_map(dropped).collect(),
+        held: table(HOLDS).chain(table(LOOPS)).filter_map(dropped).collect(),
     }
 }
 

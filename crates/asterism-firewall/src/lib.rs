@@ -5,6 +5,7 @@
 //! and closes.
 //!
 //! [`with_dhcp`] adds the flows of a subnet, which share the bridge with those of a firewall.
+//! [`with_loop_guard`] comes before both.
 
 mod accidents;
 mod advice;
@@ -32,6 +33,7 @@ pub use meters::Meters;
 pub use mirror::Mirror;
 pub use policy::Policy;
 pub use table::{
-    Claims, LEASE_RENEWAL, LOCAL_PORT, MAX_PORTS, MAX_REFUSALS, PIN_COOKIE, Ports, REFUSAL_S, claims,
-    claims_cookie, compile, pause_records, waiting_lease, with_dhcp, zone,
+    Claims, LEASE_RENEWAL, LOCAL_PORT, MAX_CONNECTIONS_PER_S, MAX_PORTS, MAX_REFUSALS, PIN_COOKIE, Ports,
+    REFUSAL_S, claims, claims_cookie, compile, pause_records, waiting_lease, with_dhcp, with_loop_guard,
+    zone,
 };

@@ -12,6 +12,11 @@ use crate::{DropReason, Dropped};
 pub struct Meters(pub BTreeMap<u32, u64>);
 
 impl Meters {
+    /// Whether a bundle adds a flow with a meter.
+    pub fn are_used_by(bundle: &[Request<'_>]) -> bool {
+        bundle.iter().any(|change| matches!(change, Request::Add(flow) if meter_of(flow).is_some()))
+    }
+
     /// The requests for the meters of the flows that a bundle adds.
     pub fn needed_by(&self, bundle: &[Request<'_>]) -> Vec<Request<'static>> {
         let meters = bundle

@@ -5,7 +5,7 @@ use std::{
     sync::OnceLock,
 };
 
-use asterism_model::firewall::{End, Firewall, FirewallMode, Mac, Prefix, Selector};
+use asterism_model::firewall::{Action, End, Firewall, FirewallMode, MAX_ENDS, Mac, Prefix, Selector};
 use asterism_openflow::{Flow, digest};
 
 /// One bit for each `from` or `to` that something matches.
@@ -93,16 +93,18 @@ impl Station {
 impl Policy {
     pub fn of(firewall: &Firewall) -> Self {
         let written = firewall.policy();
-        let bits = bits(firewall);
-        let bit = |end| bits.get(end).copied().unwrap_or(0);
+        let (bits, ends) = bits(firewall);
         let mut named = BTreeMap::<&Selector, Groups>::new();
         let [mut prefixes, mut guest_prefixes, mut declarable] = <[Prefixes; 3]>::default();
-        for (end, &bit) in &bits {
+        for (&(end, by_address), &bit) in &bits {
             for selector in written.selectors_of(end) {
                 match *selector {
                     Selector::Prefix(prefix) if !prefix.is_multicast() => {
                         prefixes.add(prefix, bit);
                         declarable.add(prefix, bit);
+                        if by_address {
+                            guest_prefixes.add(prefix, bit);
+                        }
                     }
                     Selector::Prefix(prefix) | Selector::Ip(prefix) => {
                         prefixes.add(prefix, bit);
@@ -116,7 +118,7 @@ impl Policy {
         }
         let mut policy = Self {
             firewall: firewall.clone(),
-            ends: written.rules.iter().map(|rule| [bit(&rule.from), bit(&rule.to)]).collect(),
+            ends,
             stations: BTreeMap::new(),
             declared: firewall.declared_addresses().into_owned(),
             outside: named.get(&Selector::Outside).copied().unwrap_or(0),
@@ -151,6 +153,14 @@ impl Policy {
             own.filter(|own| own.contains(&mac)).into_iter().flatten().filter(|other| **other != mac),
         );
         further
+    }
+
+    /// Whether the limits do not apply to this VM.
+    pub(crate) fn is_exempt(&self, mac: Mac) -> bool {
+        let limits = self.firewall.policy().limits.as_ref();
+        limits.is_some_and(|limits| {
+            self.firewall.selectors_for(mac).iter().any(|it| limits.exempt.contains(it))
+        })
     }
 
     fn index_members(&mut self) {
@@ -203,22 +213,37 @@ impl PartialEq for Policy {
 
 impl Eq for Policy {}
 
-/// An end takes the first free bit after its digest, and older rules choose first. So a new rule moves no
-/// bit, and a removed one few. The model allows no more ends than there are bits.
-fn bits(firewall: &Firewall) -> BTreeMap<&End, Groups> {
-    let mut by_age = Vec::from_iter(firewall.rules());
-    by_age.sort_by_key(|(id, _)| *id);
+/// A `from` or `to`, and whether its prefixes also match the addresses that guests choose.
+type Use<'a> = (&'a End, bool);
+
+/// The bit of each use of an end, and those of each rule. An end takes the first free bit after its digest,
+/// and older rules choose first. So a new rule moves no bit, and a removed one few.
+fn bits(firewall: &Firewall) -> (BTreeMap<Use<'_>, Groups>, Vec<[Groups; 2]>) {
+    let written = firewall.policy();
+    // Only a policy from before level 8 can need more bits than there are. A `deny` that lacks its bit
+    // matches more, never less.
+    let lacks_bits = written.bits() > MAX_ENDS;
+    let mut by_age = Vec::from_iter(firewall.rules().enumerate());
+    by_age.sort_by_key(|(_, (id, _))| *id);
     let (mut bits, mut taken) = (BTreeMap::new(), 0_u128);
-    for end in by_age.into_iter().flat_map(|(_, rule)| [&rule.from, &rule.to]).filter(|end| **end != End::Any)
-    {
-        bits.entry(end).or_insert_with(|| {
-            let wanted = digest(end.to_string().as_bytes()) as u32 % Groups::BITS;
-            let bit = 1_u128.rotate_left(wanted + taken.rotate_right(wanted).trailing_ones());
-            taken |= bit;
-            bit
+    let (mut known, mut of_rules) = (BTreeMap::<(&End, Action), Groups>::new(), vec![[0; 2]; by_age.len()]);
+    for (place, (_, rule)) in by_age {
+        of_rules[place] = [&rule.from, &rule.to].map(|end| {
+            *known.entry((end, rule.action)).or_insert_with(|| {
+                let by_address = firewall.is_hardened && written.matches_any_address(rule, end);
+                if *end == End::Any || by_address && lacks_bits {
+                    return 0;
+                }
+                *bits.entry((end, by_address)).or_insert_with(|| {
+                    let wanted = digest(end.to_string().as_bytes()) as u32 % Groups::BITS;
+                    let bit = 1_u128.rotate_left(wanted + taken.rotate_right(wanted).trailing_ones());
+                    taken |= bit;
+                    bit
+                })
+            })
         });
     }
-    bits
+    (bits, of_rules)
 }
 
 fn union(groups: impl Iterator<Item = Groups>) -> Groups {

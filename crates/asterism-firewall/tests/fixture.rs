@@ -29,7 +29,14 @@ pub fn port(machine: u8) -> u8 {
 
 pub fn ports() -> Ports {
     let vms = (WEB..=ROUTER).map(|vm| (u16::from(vm), Admission::Member(mac(vm)))).collect();
-    Ports { uplink: UPLINK.into(), zone: zone(1), vms, vlans: [].into(), waiting: [].into() }
+    Ports {
+        uplink: UPLINK.into(),
+        zone: zone(1),
+        vms,
+        vlans: [].into(),
+        waiting: [].into(),
+        protected: [].into(),
+    }
 }
 
 /// From `NAME ACTION FROM TO SERVICE...`.
@@ -49,6 +56,7 @@ pub fn firewall(changes: Value) -> Firewall {
     let mut policy = json!({
         "mode": "enforce",
         "default": "deny",
+        "fail": "open",
         "routers": ["vm:router"],
         "groups": { "office": ["10.9.0.0/16"] },
         "rules": rules.map(rule),

@@ -129,6 +129,7 @@ impl SwitchError {
             (4, _) => "a match",
             (5, 1) => "a flow, because its table is full",
             (5, _) => "a flow",
+            (0xffff, 42) => "connection tracking, which the host's kernel lacks or has without zones",
             _ if self.is_about_meter() => "a meter",
             (17, _) => "a bundle",
             _ => "a request",

@@ -31,7 +31,7 @@ pub enum Verb {
     Refused(Read),
     /// Turn the firewall on or off, and set its default, routers and limits.
     ///
-    /// A new firewall is in mode audit, denies by default, and fails open.
+    /// A new firewall needs --mode. It denies by default, and fails closed.
     #[command(after_help = "\
 Examples:
   asterctl firewall set blue --mode audit

@@ -52,10 +52,12 @@ impl Status {
 /// Enable the features of the new version once every controller runs it.
 ///
 /// This can't be undone: afterwards a controller of an older version can neither start on its data nor join.
-/// Refused while a controller runs an older version or does not answer. Networks are not affected.
+/// Refused while a controller runs an older version or does not answer. `--dry-run` shows the effect on
+/// VMs.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
+  asterctl upgrade finalize --dry-run
   asterctl upgrade finalize")]
 pub struct Finalize {
     #[command(flatten)]
@@ -66,6 +68,10 @@ impl Finalize {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         if self.admin.dry_run {
             return context.dry_run(&self.admin.output, Change::FinalizeUpgrade(Default::default())).await;
+        }
+        // The call itself reports a refusal, so that the audit trail has it.
+        if let Ok(Some(preview)) = context.preview(Change::FinalizeUpgrade(Default::default())).await {
+            output::warnings(&preview.effect.unwrap_or_default().warnings);
         }
         let answer = match context.client.call(v1::FinalizeUpgradeRequest {}).await {
             // This is how a replica without this call responds.

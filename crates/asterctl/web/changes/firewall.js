@@ -19,7 +19,7 @@ import { selectorOffers } from "./selectors.js";
  * @typedef {(form: { name: string, text: string }, network: string, isNew: boolean) => unknown} ListFields
  */
 
-const NEW = { mode: "audit", default: "deny", fail: "open", routers: [], groups: {}, addresses: {}, rules: [] };
+const NEW = { mode: "audit", default: "deny", fail: "closed", routers: [], groups: {}, addresses: {}, rules: [] };
 const SELECTORS = "vm:NAME, tag:TAG, mac:ADDRESS";
 const REQUIRED = { required: true };
 /** Leaves room for a number in a name of 63 characters. */
@@ -85,7 +85,7 @@ function settings(policy, { network }) {
         "div.fields",
         field("Mode", choice(form, "mode", options("off", "audit", "enforce"), {})),
         field("Default", choice(form, "default", options("deny", "allow"), {})),
-        field("Fail", choice(form, "fail", options("open", "closed"), {})),
+        field("Fail", choice(form, "fail", options("closed", "open"), {})),
         field("Hold VMs to their addresses in the subnet", choice(form, "assigned", options("off", "on"), {})),
       ),
       note("Until a restarted switch has its rules, “open” lets traffic pass, and “closed” cuts its VMs off."),

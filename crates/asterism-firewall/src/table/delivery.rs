@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_openflow::{
-    Action::{self, Call, Move, Normal, Output, OutputTo, PopVlan, Set},
+    Action::{self, Call, Move, Normal, OutputTo, PopVlan, Set},
     Field,
 };
 
@@ -23,7 +23,8 @@ const RECEIVERS_PER_FLOW: usize = 100;
 
 impl Table<'_> {
     pub(super) fn delivery(&mut self, ports: &Ports, vms: &[Vm]) {
-        self.add(TO_UPLINK, GENERAL, &[not(AUDITED)], &[Output(ports.uplink)]);
+        self.add(TO_UPLINK, GENERAL, &[not(AUDITED)], &[self.send(ports.uplink)]);
+        self.add(TO_UPLINK, SPECIFIC, &[from_port(ports.uplink)], &[]);
         let to_uplink = vec![Call(TO_UPLINK)];
         let to_routers = self.receivers(vms.iter().filter(|vm| vm.station.is_router));
         let to_guests = self.receivers(vms.iter().filter(|vm| !vm.station.is_router));

@@ -1,9 +1,12 @@
 //! The flows of a network with a subnet. They come before those of its firewall, if it has one.
 //!
 //! Requests go to the leader, each port through its own meter, and never to another port. The switch also
-//! records which VMs use addresses that are not theirs.
+//! records which VMs use addresses that are not theirs, and lets none claim that of another VM.
 
-use std::{collections::BTreeMap, net::Ipv4Addr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::Ipv4Addr,
+};
 
 use asterism_model::{
     addresses::{Assignments, SERVER_MAC, Subnet},
@@ -11,10 +14,13 @@ use asterism_model::{
 };
 use asterism_openflow::{
     Action::{self, Call},
-    Field, Flow, FlowStats, Learn, Match, Meter, Spec,
+    Field, Flow, FlowStats, Learn, Match, Spec,
 };
 
-use super::{MAX_PORTS, Ports, layout::*, packet::*, records::copy, vlans::vlan};
+use super::{
+    MAX_PORTS, Ports, layout::*, loops::interfaces_by_vm, packet::*, put_in_front, records::copy, vlans::vlan,
+};
+use crate::Policy;
 
 /// The frames that one port may send to the leader in a second, and half as many at once. A guest with a
 /// wrong lease sends three in a row.
@@ -24,9 +30,8 @@ const REQUESTS_PER_S: u32 = 8;
 const CLAIM_S: u16 = 300;
 /// The most addresses that are recorded for a port. One is enough to name the VM.
 const MAX_CLAIMS: u32 = 8;
-/// A port's meter for requests has this much more than the port's number, which is the id of its meter for
-/// limits. A switch numbers its ports below this, and old switches have no more than twice as many meters.
-const METER_OFFSET: u32 = 0x8000;
+/// See [`Ports::meter`].
+const REQUEST_METER: u16 = 0x8000;
 
 /// The addresses that each interface has used, although they were not assigned to it. Each has whether that
 /// began earlier than a switch remembers one use.
@@ -40,25 +45,22 @@ impl Ports {
         });
         members.take(MAX_PORTS)
     }
-
-    fn request_meter(&self, port: u16) -> Meter {
-        let id = METER_OFFSET + u32::from(port);
-        let is_taken = u16::try_from(id).is_ok_and(|other| self.vms.contains_key(&other));
-        Meter { id: if is_taken { id + 0x1_0000 } else { id }, packets_per_s: REQUESTS_PER_S }
-    }
 }
 
 /// All flows of a bridge in a network with a subnet. `flows` are those of its firewall; without any, the
 /// bridge forwards as a learning switch.
 pub fn with_dhcp(
     mut flows: Vec<Flow>,
+    policy: &Policy,
     subnet: &Subnet,
     assignments: &Assignments,
     ports: &Ports,
 ) -> Vec<Flow> {
-    let entry = flows.extract_if(.., |flow| flow.table() == ENTRY).last();
-    let forward = entry.map_or_else(|| vec![Action::Normal], |flow| flow.actions().to_vec());
-    flows.push(Flow::new(ENTRY, HIGHEST, Vec::new(), vec![Call(DHCP)]).reporting_removal());
+    let forward = put_in_front(&mut flows, DHCP);
+    flows.push(Flow::new(OWNED, OTHERWISE, Vec::new(), forward.clone()));
+    if policy.firewall.is_hardened {
+        flows.extend(owned_addresses(policy, assignments, ports, &forward));
+    }
     let mut add = |table, priority, matches: &[Match], actions: &[Action]| {
         flows.push(Flow::new(table, priority, matches.to_vec(), actions.to_vec()));
     };
@@ -73,11 +75,16 @@ pub fn with_dhcp(
         &[Call(CLAIMS), Call(TO_LEADER)],
     );
     add(DHCP, EXCEPTION, &[untagged, address(Field::EthDst, SERVER_MAC)], &[]);
-    add(DHCP, SPECIFIC, &[untagged, ARP], &[&[Call(CLAIMS)], &forward[..]].concat());
+    add(DHCP, SPECIFIC, &[untagged, ARP], &[Call(CLAIMS), Call(OWNED)]);
     add(DHCP, OTHERWISE, &[], &forward);
     for (number, mac) in ports.clients() {
         let (port, source) = (from_port(number), address(Field::EthSrc, mac));
-        add(TO_LEADER, GENERAL, &[port, source], &[Action::Controller(ports.request_meter(number))]);
+        add(
+            TO_LEADER,
+            GENERAL,
+            &[port, source],
+            &[Action::Controller(ports.meter(number, REQUEST_METER, REQUESTS_PER_S))],
+        );
         if let Some(own) = assignments.address_of(mac) {
             add(CLAIMS, SPECIFIC, &[port, ARP, ipv4(Field::ArpSpa, own)], &[]);
         }
@@ -102,6 +109,41 @@ pub fn with_dhcp(
             &[Action::Learn(claim.into())],
         );
     }
+    flows
+}
+
+/// Drops the ARP messages in which a guest claims the address of another VM. Routers may claim any, and other
+/// VMs those that the firewall's `addresses` give them. An address of no present VM is free for all.
+fn owned_addresses(
+    policy: &Policy,
+    assignments: &Assignments,
+    ports: &Ports,
+    forward: &[Action],
+) -> Vec<Flow> {
+    let (firewall, interfaces) = (&policy.firewall, interfaces_by_vm(policy));
+    let claims = |address| ipv4(Field::ArpSpa, address);
+    // The sender's host has checked what comes from the uplink.
+    let mut allowed = BTreeSet::from([vec![from_port(ports.uplink)]]);
+    let mut flows = Vec::new();
+    for (mac, own) in firewall.members.keys().filter_map(|mac| Some((*mac, assignments.address_of(*mac)?))) {
+        flows.push(Flow::new(OWNED, GENERAL, vec![ARP, claims(own)], Vec::new()));
+        // A VM may arrive on a port that no leader has seen.
+        allowed.insert(vec![ARP, address(Field::EthSrc, mac), claims(own)]);
+    }
+    for (number, mac) in ports.clients() {
+        let port = from_port(number);
+        if firewall.is_router(mac) {
+            allowed.insert(vec![port]);
+        }
+        let siblings = firewall.members.get(&mac).and_then(|member| interfaces.get(&*member.vm));
+        let own = siblings.into_iter().flatten().filter_map(|mac| assignments.address_of(*mac));
+        allowed.extend(own.map(|address| vec![port, ARP, claims(address)]));
+        let declared =
+            firewall.selectors_for(mac).into_iter().filter_map(|it| firewall.policy().addresses.get(&it));
+        let declared = declared.flatten().filter(|prefix| prefix.address().is_ipv4());
+        allowed.extend(declared.map(|prefix| vec![port, ARP, within(Field::ArpSpa, *prefix)]));
+    }
+    flows.extend(allowed.into_iter().map(|matches| Flow::new(OWNED, SPECIFIC, matches, forward.to_vec())));
     flows
 }
 

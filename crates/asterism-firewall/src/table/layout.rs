@@ -62,6 +62,7 @@ pub const MULTICAST_VERDICT: u8 = 36;
 /// Decides whether this host counts an attempt.
 pub const COUNT: u8 = 40;
 pub const HITS: u8 = 41;
+/// Counts the new entries of the connection table, and drops those of a guest beyond its rate.
 pub const CONNECTIONS: u8 = 43;
 
 /// Clears [`SCRATCH`] for a unicast, unless the switch has learned that this port sends.
@@ -112,13 +113,23 @@ pub const OTHER_MAC: u8 = 73;
 pub const RECENT_MACS: u8 = 74;
 pub const MAC_COUNT: u8 = 75;
 
-/// With a subnet, this comes first. It takes out what is for the DHCP server.
+/// These four come first on each bridge, and drop in any mode. The first has a learned flow for each port
+/// that has sent from the MAC address of another VM.
+pub const LOOPS: u8 = 76;
+pub const OWN_VM: u8 = 77;
+pub const OTHER_VM: u8 = 78;
+/// Has the actions with which the firewall or the subnet begins.
+pub const NO_LOOP: u8 = 79;
+
+/// With a subnet, this comes before the firewall. It takes out what is for the DHCP server.
 pub const DHCP: u8 = 80;
 pub const TO_LEADER: u8 = 81;
 /// Gets all ARP messages, and fills [`CLAIMED`].
 pub const CLAIMS: u8 = 82;
 /// Learned: the addresses of the subnet that each port has used, although they are not assigned to it.
 pub const CLAIMED: u8 = 83;
+/// Drops the ARP messages that claim the address of another VM.
+pub const OWNED: u8 = 84;
 
 // The priorities, from the lowest. Only rules and prefixes have computed ones.
 pub const OTHERWISE: u16 = 0;
@@ -171,6 +182,8 @@ pub const TAG_ADDED: Match = flag(9);
 pub const SOME_REFUSED: Match = flag(10);
 /// The frame is already forwarded, so no table sends it.
 pub const AUDITED: Match = flag(11);
+/// From a port that an administrator has made `protected`.
+pub const FROM_PROTECTED: Match = flag(12);
 
 /// What a packet is to the rules.
 #[derive(Clone, Copy)]

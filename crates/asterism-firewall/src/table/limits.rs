@@ -1,4 +1,4 @@
-//! The flows that stop a guest's loop or flood at its port, without a controller.
+//! The flows that stop a guest's flood at its port, without a controller.
 
 use asterism_openflow::{
     Action::{self, Call, Recirculate, Set},
@@ -23,22 +23,15 @@ pub fn recent_macs_cookie(port: u16) -> u64 {
 
 impl Table<'_> {
     pub(super) fn limits(&mut self, vms: &[Vm]) {
-        let firewall = &self.policy.firewall;
-        let Some(limits) = &firewall.policy().limits else { return };
+        let policy = self.policy;
+        let Some(limits) = &policy.firewall.policy().limits else { return };
         self.route(HOLDS, OTHERWISE, &[], &[RATES]);
         self.route(RATES, OTHERWISE, &[], &[VLAN_IN]);
-        self.route(OWN_MAC, OTHERWISE, &[], &[SENDER, OTHER_MAC]);
-        self.add(OTHER_MAC, SPECIFIC, &[FROM_MEMBER], &hold(DropReason::Loop));
-        self.add(
-            MAC_COUNT,
-            GENERAL,
-            &[SCRATCH.has(1)],
-            &[Set(SCRATCH.is(0)), Set(FLAGS.lacks(!AUDITED.mask)), Call(VLAN_IN)],
-        );
-        self.add(MAC_COUNT, OTHERWISE, &[], &hold(DropReason::TooManyMacs));
-        let is_exempt =
-            |vm: &Vm| firewall.selectors_for(vm.mac).iter().any(|selector| limits.exempt.contains(selector));
-        for vm in vms.iter().filter(|vm| !is_exempt(vm)) {
+        self.route(OWN_MAC, OTHERWISE, &[], &[OTHER_MAC]);
+        self.add(MAC_COUNT, GENERAL, &[SCRATCH.has(1)], &[Set(SCRATCH.is(0)), Call(VLAN_IN)]);
+        let reason = DropReason::TooManyMacs;
+        self.add(MAC_COUNT, OTHERWISE, &[], &[vec![hold(HOLDS, reason)], drop_as(reason)].concat());
+        for vm in vms.iter().filter(|vm| !policy.is_exempt(vm.mac)) {
             let port = from_port(vm.port);
             // A meter acts after a cache miss. With the second lookup, only frames that pass can cause one.
             let meter = Meter { id: vm.port.into(), packets_per_s: limits.max_broadcasts };
@@ -63,9 +56,9 @@ impl Table<'_> {
 }
 
 /// The learned flow matches only the port, so that one cached flow drops all that follows.
-fn hold(reason: DropReason) -> Vec<Action> {
+pub(super) fn hold(table: u8, reason: DropReason) -> Action {
     let learn = Learn {
-        table: HOLDS,
+        table,
         priority: GENERAL,
         cookie: reason.cookie(),
         limit: u32::MAX,
@@ -73,5 +66,5 @@ fn hold(reason: DropReason) -> Vec<Action> {
         result: None,
         specs: vec![copy(Field::InPort)],
     };
-    [vec![Action::Learn(Box::new(learn))], drop_as(reason)].concat()
+    Action::Learn(Box::new(learn))
 }

@@ -6,6 +6,7 @@ pub(crate) mod dhcp;
 mod groups;
 pub(crate) mod layout;
 pub(crate) mod limits;
+mod loops;
 pub(crate) mod packet;
 mod records;
 mod rules;
@@ -21,11 +22,12 @@ use asterism_model::{
     firewall::{Admission, FailMode, Mac},
     firewall_rows::PortVlans,
 };
-use asterism_openflow::{Action, Flow, Match};
+use asterism_openflow::{Action, Field, Flow, Match, Meter};
 
 use self::layout::*;
 pub use self::{
     dhcp::{Claims, claims, claims_cookie, with_dhcp},
+    loops::with_loop_guard,
     records::pause_records,
     waiting::{LEASE_RENEWAL, waiting_lease},
 };
@@ -34,6 +36,9 @@ use crate::{Policy, policy::Station};
 /// Further ports of a bridge are cut off. A broadcast takes up to four lookups for each port, and a switch
 /// allows 4,096.
 pub const MAX_PORTS: usize = 1000;
+/// The UDP and ICMP exchanges that a guest's port may open in a second. Linux keeps each for 30 s, so they
+/// take less than half of a small host's connection table.
+pub const MAX_CONNECTIONS_PER_S: u32 = 1000;
 /// The records of one bridge for unicasts, and as many for multicasts. Further refusals are only counted.
 pub const MAX_REFUSALS: usize = 256;
 /// How long a record stays after the last attempt.
@@ -59,6 +64,25 @@ pub struct Ports {
     pub vlans: BTreeMap<u16, PortVlans>,
     /// The ports whose VMs still run elsewhere. See [`waiting_lease`].
     pub waiting: BTreeSet<u16>,
+    /// The ports that an administrator has made `protected`. No frame passes between two of them.
+    pub protected: BTreeSet<u16>,
+}
+
+impl Ports {
+    /// A further meter of a port. The one for its limits has the port's number, which a switch keeps below
+    /// 0x8000. `kind` is one of the two highest bits, since old switches have only 65,536 meters.
+    fn meter(&self, port: u16, kind: u16, packets_per_s: u32) -> Meter {
+        let id = port ^ kind;
+        let is_taken = id == 0 || self.vms.contains_key(&id);
+        Meter { id: if is_taken { u32::from(kind) << 2 | u32::from(port) } else { id.into() }, packets_per_s }
+    }
+}
+
+/// Makes the entry of a table call `first`, and returns what it did before.
+fn put_in_front(flows: &mut Vec<Flow>, first: u8) -> Vec<Action> {
+    let entry = flows.extract_if(.., |flow| flow.table() == ENTRY).last();
+    flows.push(Flow::new(ENTRY, HIGHEST, Vec::new(), vec![Action::Call(first)]).reporting_removal());
+    entry.map_or_else(|| vec![Action::Normal], |flow| flow.actions().to_vec())
 }
 
 /// The zone of a network in the hosts' connection tables. Other software counts up from 0.
@@ -167,6 +191,17 @@ impl Table<'_> {
     /// Adds a flow that only calls other tables.
     fn route(&mut self, table: u8, priority: u16, matches: &[Match], to: &[u8]) {
         self.add(table, priority, matches, &to.iter().copied().map(Action::Call).collect::<Vec<_>>());
+    }
+
+    /// Sends to a port. All ports of a firewall that fails closed are `protected`, and a switch passes a frame
+    /// to such a port only if it comes from none. It then no longer skips the sender's port by itself.
+    fn send(&self, port: u16) -> Action {
+        const NO_PORT: Match = Field::InPort.is(0xffff);
+        if self.fails_open() {
+            Action::Output(port)
+        } else {
+            Action::Clone(vec![Action::Set(NO_PORT), Action::Output(port)])
+        }
     }
 
     /// Whether ports and VMs have a network before a leader has seen them.

@@ -8,11 +8,13 @@ use asterism_openflow::{
 };
 
 use super::{
-    MAX_PORTS, MAX_REFUSALS, MULTICAST_REFUSAL_COOKIE, Ports, REFUSAL_COOKIE, REFUSAL_S, Table, Vm,
-    layout::*, packet::*,
+    MAX_CONNECTIONS_PER_S, MAX_PORTS, MAX_REFUSALS, MULTICAST_REFUSAL_COOKIE, Ports, REFUSAL_COOKIE,
+    REFUSAL_S, Table, Vm, layout::*, packet::*,
 };
 use crate::{Counters, DropReason};
 
+/// See [`Ports::meter`].
+const CONNECTION_METER: u16 = 0x4000;
 const REFUSED_ATTEMPT: Match = REASON.is(0);
 const LATER_FRAGMENT: Match = Field::IpFrag.has(3);
 
@@ -113,8 +115,13 @@ impl Table<'_> {
                 &[Set(address(Field::EthDst, vm.mac))],
             );
         }
-        for port in ports.vms.keys().chain([&ports.uplink]) {
-            self.add(CONNECTIONS, GENERAL, &[from_port(*port)], &[]);
+        let limited =
+            vms.iter().filter(|vm| self.policy.firewall.is_hardened && !self.policy.is_exempt(vm.mac));
+        let limited = BTreeSet::from_iter(limited.map(|vm| vm.port));
+        for &port in ports.vms.keys().chain([&ports.uplink]) {
+            let count = Flow::new(CONNECTIONS, GENERAL, vec![from_port(port)], Vec::new());
+            let meter = ports.meter(port, CONNECTION_METER, MAX_CONNECTIONS_PER_S);
+            self.flows.push(if limited.contains(&port) { count.metered(meter) } else { count });
         }
     }
 

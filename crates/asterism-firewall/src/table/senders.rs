@@ -33,7 +33,8 @@ impl Table<'_> {
         for vm in vms {
             cut_off.remove(&vm.port);
             let port = from_port(vm.port);
-            let arrive = Vec::from_iter(vm.is_waiting.then(end_wait));
+            let mut arrive = Vec::from_iter(vm.is_waiting.then(end_wait));
+            arrive.extend(ports.protected.contains(&vm.port).then_some(Set(FROM_PROTECTED)));
             if vm.station.is_router {
                 self.add(PORTS, GENERAL, &[port], &[&arrive[..], &[Call(LEARN), Call(CLASSIFY)]].concat());
                 continue;

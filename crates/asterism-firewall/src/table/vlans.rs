@@ -7,7 +7,7 @@ use asterism_model::{
     firewall_rows::{PortVlans, VlanMode},
 };
 use asterism_openflow::{
-    Action::{self, Call, Move, Output, PopVlan, PushVlan, Set},
+    Action::{self, Call, Move, PopVlan, PushVlan, Set},
     Field, Match,
 };
 
@@ -65,7 +65,10 @@ impl Table<'_> {
             let this = SCRATCH.is(port.into());
             // The sender of a multicast is none of its receivers.
             self.add(OUTPUT, OVERRIDE, &[this, from_port(port)], &[]);
-            let [as_it_is, untagged] = [Output(port), Action::Clone(vec![PopVlan, Output(port)])]
+            if ports.protected.contains(&port) {
+                self.add(OUTPUT, OVERRIDE, &[this, FROM_PROTECTED], &[]);
+            }
+            let [as_it_is, untagged] = [self.send(port), Action::Clone(vec![PopVlan, self.send(port)])]
                 .map(|output| [keep_decision.clone(), output]);
             let PortVlans { mode, tag, listed } = ports.vlans.get(&port).cloned().unwrap_or_default();
             if !matches!(mode, VlanMode::Access | VlanMode::Tunnel) {
@@ -83,7 +86,7 @@ impl Table<'_> {
                     let actions = [keep_decision.clone(), Action::Clone(vec![PopVlan, Call(INNER_VLAN)])];
                     self.add(OUTPUT, SPECIFIC, &[this, ALLOWED, TAGGED, vlan(tag)], &actions);
                     for vlans in blocks(&listed) {
-                        self.add(INNER_VLAN, GENERAL, &[this, vlans], &[Output(port)]);
+                        self.add(INNER_VLAN, GENERAL, &[this, vlans], &[self.send(port)]);
                     }
                 }
                 VlanMode::Access | VlanMode::NativeUntagged | VlanMode::Tunnel if tag != 0 => {

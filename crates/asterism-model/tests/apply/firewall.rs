@@ -118,7 +118,7 @@ fn only_the_word_none_in_a_file_removes_a_firewall() {
     wanted.networks[0].firewall = None;
     wanted.networks[0].mtu = Some(1300);
     assert_eq!(firewall(&apply(&state, &wanted)), firewall(&state));
-    wanted.networks[0].firewall = Some(FirewallConfig(None));
+    wanted.networks[0].firewall = Some(FirewallConfig::NONE);
     assert_eq!(Configuration::of(&apply(&state, &wanted)).networks[0].firewall, None);
     for value in [r#""""#, "{}", "false", r#""off""#, r#"{"rules": []}"#] {
         assert!(serde_json::from_str::<FirewallConfig>(value).is_err(), "{value}");
@@ -135,7 +135,7 @@ fn the_rules_return_with_their_network() {
     for restored in [rebuilt, applied, apply(&deleted, &wanted), after("delete n\nundelete n")] {
         assert_eq!(firewall(&restored).policy(), firewall(&state).policy());
     }
-    wanted.networks[0].firewall = Some(FirewallConfig(None));
+    wanted.networks[0].firewall = Some(FirewallConfig::NONE);
     assert_eq!(Configuration::of(&apply(&deleted, &wanted)).networks[0].firewall, None);
 }
 

@@ -7,7 +7,7 @@ use asterism_api::{
     v1::{self, preview_write_request::Change},
 };
 use asterism_model::{
-    AccessRole, Caller, Listing, NetworkState, Operation, Refusal,
+    AccessRole, Caller, FeatureLevel, Listing, NetworkState, Operation, Refusal,
     config::{self, Resource},
 };
 use asterism_raft::View;
@@ -49,7 +49,7 @@ impl AdminService {
             Change::TransferLeadership(transfer) => {
                 (self.members.preview_transfer(transfer.to).await?, Vec::new())
             }
-            Change::FinalizeUpgrade(_) => (self.upgrades.preview().await?, Vec::new()),
+            Change::FinalizeUpgrade(_) => return self.preview_finalizing(&view).await,
             Change::SetWebhook(set) => (Webhooks::preview(&view, self.webhooks.setting(set)?)?, Vec::new()),
             Change::RemoveWebhook(it) => (Webhooks::preview(&view, Webhooks::removal(&it)?)?, Vec::new()),
             Change::RotateSecrets(_) => self.key_rotation.preview().await?,
@@ -65,6 +65,15 @@ impl AdminService {
         let changes = run_blocking(|| config::all_changes(&view.state, &next));
         let effect = based_on(view, self.reader.effect(&view.state, &next, changes, Origin::Backup).await?);
         Ok(v1::WritePreview { choices: Vec::new(), effect: Some(effect), is_change: true })
+    }
+
+    async fn preview_finalizing(&self, view: &View) -> Result<v1::WritePreview, ApiError> {
+        let is_change = self.upgrades.preview().await?;
+        let next =
+            run_blocking(|| view.state.after(&Operation::RaiseLevel { level: FeatureLevel::HIGHEST }))?;
+        let changes = run_blocking(|| config::all_changes(&view.state, &next));
+        let effect = based_on(view, self.reader.effect(&view.state, &next, changes, Origin::Request).await?);
+        Ok(v1::WritePreview { choices: Vec::new(), effect: Some(effect), is_change })
     }
 
     async fn preview_operation(

@@ -343,7 +343,8 @@ impl NetworkState {
 
     fn raise_level(&mut self, level: FeatureLevel) -> ApplyResult {
         if level > self.level {
-            self.level = level;
+            let before = std::mem::replace(&mut self.level, level);
+            self.migrate_firewalls(before);
             self.mark_pools_in_use();
             self.record_event(EventKind::LevelRaised { level });
         }

@@ -88,6 +88,9 @@ pub struct LastVm {
     pub network: NetworkId,
     pub port: String,
     pub guest: ObservedGuest,
+    /// Whether further VMs were left out after this one, so that the list is incomplete.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_last_that_fits: bool,
 }
 
 /// What a leader adds to the history in one log entry.

@@ -69,8 +69,8 @@ pub fn admit_firewalls(
             };
             if policy.fails_closed() && !old.is_some_and(|old| old.fails_closed()) {
                 warn(
-                    "resets the fail mode at each toolstack restart. With `fail: closed`, that host then has no \
-                     rules until a leader restores them; with `open`, it keeps them",
+                    "clears a bridge's flows at each toolstack restart. With `fail: closed`, that host's VMs are \
+                     then cut off until a leader has written them again",
                 );
             }
             if old.is_some_and(|old| old.mode >= policy.mode) {

@@ -78,14 +78,17 @@ pub fn running_ports(lane: &LaneStatus) -> impl Iterator<Item = VmPort<'_>> {
     ports(lane).filter(|port| !port.is_waiting)
 }
 
-/// The VMs that a host has, or had when any leader last saw it; `None` if nobody knows them.
+/// The VMs that a host has, or had when any leader last saw it; `None` if nobody knows all of them.
 pub fn known_vms<'a>(
     state: &'a NetworkState,
     lane: &'a LaneStatus,
 ) -> Option<impl Iterator<Item = VmPort<'a>>> {
     let record = lane.picture.is_none().then(|| state.host_record(lane.host));
     // A host that no leader has reached has no tunnels, so only its pool can have put a VM on a network.
-    let is_known = record.is_none_or(|it| it.last_vms().is_some() || it.is_new && !lane.pool_runs_vms);
+    let is_known = record.is_none_or(|it| match it.last_vms() {
+        Some(vms) => vms.last().is_none_or(|vm| !vm.is_last_that_fits),
+        None => it.is_new && !lane.pool_runs_vms,
+    });
     is_known.then(|| {
         last_ports(lane, record.and_then(|it| it.last_vms()).unwrap_or_default()).filter(VmPort::has_device)
     })

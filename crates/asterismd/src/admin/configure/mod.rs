@@ -81,7 +81,7 @@ impl Configurator {
     }
 
     fn plan(&self, view: &View, request: &mut Request) -> Result<Plan, ApiError> {
-        let needs_secret = request.wanted.networks.iter().any(|network| network.is_encrypted);
+        let needs_secret = request.wanted.networks.iter().any(|network| network.is_encrypted == Some(true));
         if needs_secret && view.state.tunnel_secret().is_none() {
             request.tunnel_secret = Some(self.writer.new_tunnel_secret()?);
         }

@@ -10,7 +10,7 @@ use asterism_client::{output::table::counted, trace::OneService};
 use asterism_firewall::{Attempt, End, LOCAL_PORT, MAX_REFUSALS, Policy, Reason, Refused, Traffic, Verdict};
 use asterism_model::{
     HostId, Listing, Name, NetworkId, NetworkState, ObservedGuest, PrivateNetwork,
-    firewall::{Admission, Firewall, FirewallMode, Selector},
+    firewall::{Admission, Firewall, FirewallMode, Selector, Service},
 };
 use asterism_raft::View;
 
@@ -129,6 +129,17 @@ impl Reader {
             (_, None) => {
                 (None, None, format!("{rules}; add a port such as tcp/22 to see which rule decides"))
             }
+            ([Party::Known(from), Party::Known(to)], Some(Traffic::Protocol(number)))
+                if Service::Protocol(number) == Service::AUTHENTICATION_HEADER
+                    && from.ip.or(to.ip).is_none_or(|ip| ip.is_ipv6()) =>
+            {
+                let why = Service::HEADER_IS_SKIPPED;
+                (
+                    None,
+                    None,
+                    format!("{rules}; proto/{number} is matched only in a trace with IPv4 addresses; {why}"),
+                )
+            }
             ([Party::Known(from), Party::Known(to)], Some(traffic)) => {
                 let verdict = Policy::of(firewall).evaluate(&Attempt { from, to, traffic });
                 let rule = rule_of(&verdict).and_then(|name| policy.rules.iter().find(|it| it.name == *name));
@@ -140,6 +151,13 @@ impl Reader {
                     && policy.selectors().iter().any(|it| matches!(it, Selector::Ip(_)))
                 {
                     text += "; rules with `ip:` count only if the trace has the addresses";
+                } else if [from, to].iter().any(|it| it.ip.is_none())
+                    && policy
+                        .rules
+                        .iter()
+                        .any(|it| [&it.from, &it.to].iter().any(|end| policy.matches_any_address(it, end)))
+                {
+                    text += "; a `deny` of a prefix counts only if the trace has the addresses";
                 }
                 (Some(verdict.allowed), rule.map(|it| it.name.to_string()), text)
             }

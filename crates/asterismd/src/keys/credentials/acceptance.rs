@@ -8,12 +8,18 @@ use asterism_pki::Certificate;
 use tokio_rustls::rustls::{
     CertificateError, Error, RootCertStore,
     client::{WebPkiServerVerifier, danger::ServerCertVerifier as _},
-    crypto::ring,
+    crypto::{CryptoProvider, ring},
     pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject as _},
     server::{WebPkiClientVerifier, danger::ClientCertVerifier},
 };
 
 use super::TlsTexts;
+
+/// The algorithms of TLS between controllers and their clients.
+#[expect(deprecated, reason = "tonic uses ring too; it lacks only post-quantum key exchange")]
+pub(super) fn provider() -> Arc<CryptoProvider> {
+    Arc::new(ring::default_provider())
+}
 
 /// The trusted CAs.
 pub(super) fn roots(ca: &[u8]) -> anyhow::Result<Arc<RootCertStore>> {
@@ -27,8 +33,7 @@ pub(super) fn roots(ca: &[u8]) -> anyhow::Result<Arc<RootCertStore>> {
 
 /// The verifier of client certificates.
 pub(super) fn client_verifier(roots: Arc<RootCertStore>) -> anyhow::Result<Arc<dyn ClientCertVerifier>> {
-    let provider = Arc::new(ring::default_provider());
-    WebPkiClientVerifier::builder_with_provider(roots, provider)
+    WebPkiClientVerifier::builder_with_provider(roots, provider())
         .build()
         .context("tls.ca: it can't be trusted")
 }
@@ -68,8 +73,7 @@ fn verify(tls: &TlsTexts, now: i64) -> anyhow::Result<Result<(), Error>> {
     if let Err(refused) = client_verifier(roots.clone())?.verify_client_cert(own, between, now) {
         return Ok(Err(refused));
     }
-    let provider = Arc::new(ring::default_provider());
-    let verifier = WebPkiServerVerifier::builder_with_provider(roots, provider).build()?;
+    let verifier = WebPkiServerVerifier::builder_with_provider(roots, provider()).build()?;
     let name = ServerName::try_from(asterism_pki::NODE).context("the name of all nodes")?;
     Ok(verifier.verify_server_cert(own, between, &name, &[], now).map(drop))
 }

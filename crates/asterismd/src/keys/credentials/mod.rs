@@ -20,7 +20,6 @@ use asterism_raft::{ConnectError, TlsPeers};
 use tokio::{sync::watch, time::Instant};
 use tokio_rustls::rustls::{
     ServerConfig,
-    crypto::ring,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
     server::{NoClientAuth, danger::ClientCertVerifier},
 };
@@ -317,7 +316,7 @@ fn server_config(
 ) -> anyhow::Result<Arc<ServerConfig>> {
     let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(chain).collect();
     let key = PrivateKeyDer::from_pem_slice(key).context("tls.key: it can't be read")?;
-    let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let mut config = ServerConfig::builder_with_provider(acceptance::provider())
         .with_safe_default_protocol_versions()
         .context("TLS can't be set up")?
         .with_client_cert_verifier(verifier)

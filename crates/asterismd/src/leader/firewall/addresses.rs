@@ -124,7 +124,9 @@ impl Inspector<'_> {
         let mut found = Vec::new();
         for duplicate in duplicates(&self.server, &running) {
             let (text, remedy) = self.describe(&duplicate);
-            for port in duplicate.owner.iter().chain(&duplicate.others).filter_map(|mac| members.get(mac)) {
+            // The switches drop the claims of the others.
+            let owner = duplicate.owner.filter(|_| !self.record.is_hardened);
+            for port in owner.iter().chain(&duplicate.others).filter_map(|mac| members.get(mac)) {
                 found.push(self.of_port(port, Harm::Loss, Kind::DuplicateAddress, &text, remedy.clone()));
             }
         }

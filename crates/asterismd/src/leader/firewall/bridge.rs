@@ -197,10 +197,9 @@ impl Bridge {
         }
         let vlans =
             rows.vlans.iter().filter_map(|(port, vlans)| Some((number(port)?, vlans.clone()))).collect();
-        let vms = picture
-            .bridges
-            .get(&rows.bridge)?
-            .guests
+        let guests = &picture.bridges.get(&rows.bridge)?.guests;
+        let protected = guests.iter().filter(|(_, guest)| guest.is_protected);
+        let vms = guests
             .iter()
             .filter_map(|(port, guest)| Some((number(port)?, rules.firewall.admission(port, guest))));
         let ports = Ports {
@@ -209,6 +208,7 @@ impl Bridge {
             vms: vms.collect(),
             vlans,
             waiting,
+            protected: protected.filter_map(|(port, _)| number(port)).collect(),
         };
         let is_secure =
             self.table.as_ref().filter(|_| picture.lags).map_or(rows.is_secure, |(it, _)| it.is_secure);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use asterism_firewall::{Accident, DropReason, ENTRY_LIFE, MAX_PORTS};
+use asterism_firewall::{Accident, DropReason, ENTRY_LIFE, MAX_CONNECTIONS_PER_S, MAX_PORTS};
 use asterism_model::{
     HostId, NetworkState, PoolId, PrivateNetwork, XapiUuid,
     firewall::{Admission, Firewall, FirewallMode, MAX_MEMBERS, Member, Selector},
@@ -20,7 +20,8 @@ use crate::{base::clock::Clock, leader::LeadingView};
 
 pub const CLIENT_ONLY: &str = "switches can't call the leader, because its `ovsdb.tls.cert` does not allow server \
     use: run `asterctl pki renew ovsdb`, and copy both files to each controller";
-const REFUSED_METER: &str = "check the log of its ovs-vswitchd, and restart it";
+const REFUSED_METER: &str = "check the log of its ovs-vswitchd, and reboot the host; after a crash, Open \
+    vSwitch before 3.3.7 and 3.5.3 may refuse all meters until then";
 
 /// How long a host may take for a table. A switch calls every 2 s.
 const COME_UP: Duration = Duration::from_secs(10);
@@ -55,8 +56,8 @@ pub fn problems(
         if network.active_firewall().is_some() {
             inspector.inspect_forgeries(host, bridge);
             inspector.inspect_ports(host, bridge);
-            inspector.inspect_limits(host, bridge);
         }
+        inspector.inspect_limits(host, bridge);
     }
     for (pool, picture) in
         leading.pool_pictures().into_iter().filter(|(pool, _)| network.pools.contains_key(pool))
@@ -173,11 +174,15 @@ impl Inspector<'_> {
         for (number, count) in &bridge.floods {
             let port = self.port_name(host, *number);
             let who = port.as_ref().map_or_else(|| "senders elsewhere".into(), |port| format!("port {port}"));
-            let text =
-                format!("{who} added {count} entries to the host's connection table within {ENTRY_LIFE:?}");
-            let remedy = "a full table stops the host's own connections: stop the sender or deny its UDP; or raise \
-                `nf_conntrack_max` on the hosts, and `[alarms] firewall_connections`";
-            self.report(Harm::Risk, Kind::FirewallConnections, Some(host), &text, remedy).ports.extend(port);
+            let text = format!(
+                "{who} asked for {count} entries in the host's connection table within {ENTRY_LIFE:?}"
+            );
+            let remedy = format!(
+                "a VM loses all beyond {MAX_CONNECTIONS_PER_S} a second unless it is exempt, and a full table stops the \
+                host's own connections: stop the sender or deny its UDP; or raise `nf_conntrack_max` on the hosts, and \
+                `[alarms] firewall_connections`"
+            );
+            self.report(Harm::Risk, Kind::FirewallConnections, Some(host), &text, &remedy).ports.extend(port);
         }
         let judge = |is_cut| if is_cut { (Harm::Loss, "cuts") } else { (Harm::None, "would cut") };
         let lane = self.leading.lane(host);
@@ -219,24 +224,23 @@ impl Inspector<'_> {
     }
 
     fn inspect_limits(&mut self, host: HostId, bridge: &BridgeView) {
-        if self.firewall.policy().limits.is_none() {
-            return;
-        }
-        if bridge.lacks_meters {
-            let text = "broadcasts have no limit, since the switch has refused a meter";
+        if bridge.lacks_meters && self.network.active_firewall().is_some() {
+            let text = "broadcasts and new connections have no limit, since the switch has refused a meter";
             self.report(Harm::Risk, Kind::FirewallOutdated, Some(host), text, REFUSED_METER);
         }
         for &Accident { port, reason } in &bridge.accidents {
             let Some(port) = self.port_name(host, port) else { continue };
-            let effect = match (self.is_enforced(), reason == DropReason::TooManyBroadcasts) {
-                (false, _) => "an audit lets them pass",
-                (true, true) => "the firewall drops the excess",
-                (true, false) => "the firewall blocks it while that lasts",
+            let (harm, effect) = if reason == DropReason::Loop {
+                (Harm::Loss, "its switch blocks it while that lasts")
+            } else if !self.is_enforced() {
+                (Harm::Risk, "an audit lets them pass")
+            } else if reason == DropReason::TooManyBroadcasts {
+                (Harm::Risk, "the firewall drops the excess")
+            } else {
+                (Harm::Loss, "the firewall blocks it while that lasts")
             };
             let text = format!("port {port} sends {reason}; {effect}");
             let remedy = "look for a bridge or a scan in that VM; if it is intended, raise the limits or exempt the VM";
-            let is_blocked = self.is_enforced() && reason != DropReason::TooManyBroadcasts;
-            let harm = if is_blocked { Harm::Loss } else { Harm::Risk };
             self.report(harm, Kind::FramesLost, Some(host), &text, remedy).limit_to([port]);
         }
     }

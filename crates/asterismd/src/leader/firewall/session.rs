@@ -12,9 +12,9 @@ use std::{
 use anyhow::Result;
 use asterism_dhcp::Server;
 use asterism_firewall::{
-    Accident, Accidents, Claims, Counters, DropReason, Forgeries, Forgery, LEASE_RENEWAL, Load, Mirror,
-    PIN_COOKIE, Policy, Ports, claims, claims_cookie, compile, has_rules, outdated_drops, pause_records,
-    read, waiting_lease, with_dhcp,
+    Accident, Accidents, Claims, Counters, DropReason, Forgeries, Forgery, LEASE_RENEWAL, Load, Meters,
+    Mirror, PIN_COOKIE, Policy, Ports, claims, claims_cookie, compile, has_rules, outdated_drops,
+    pause_records, read, waiting_lease, with_dhcp, with_loop_guard,
 };
 use asterism_model::firewall::{Firewall, FirewallMode};
 use asterism_openflow::{Flow, FlowStats, Request, SwitchError};
@@ -92,8 +92,11 @@ struct Dumps {
     accidents: Accidents,
     forgeries: Forgeries,
     had_no_rules: bool,
-    /// Whether the bridge has or had limits or a subnet.
-    has_meters: bool,
+    /// Whether the wanted table has changed since the last dump.
+    is_table_new: bool,
+    /// The meters that no flow has used since the dump before the last. A switch can crash if a meter is
+    /// added while another is freed, and VMs that restart would cause both at once.
+    unused_meters: Vec<Request<'static>>,
     /// Whether this connection has tied the flows for DHCP to their meters. A restarted switch restores such
     /// flows without them, and no dump shows whether a flow is older than its meter.
     are_requests_metered: bool,
@@ -188,8 +191,7 @@ impl Session {
                 if !old.as_ref().is_some_and(|old| Arc::ptr_eq(old, &table)) {
                     mirror.want(self.flows(&table, &dumps));
                     dumps.stale.extend(old.iter().flat_map(|old| table.outdates(old)));
-                    dumps.has_meters |=
-                        table.rules.firewall.policy().limits.is_some() || table.rules.dhcp.is_some();
+                    dumps.is_table_new = true;
                 }
                 if due <= Instant::now() || old.is_some_and(|old| old.is_secure != table.is_secure) {
                     let began = Instant::now();
@@ -215,21 +217,20 @@ impl Session {
                     renewal = Instant::now() + LEASE_RENEWAL;
                 }
                 if may_write && !changes.is_empty() {
-                    let mut unused = Vec::new();
-                    if dumps.has_meters {
+                    if Meters::are_used_by(&changes) {
                         let meters = connection.dump_meters().await?;
                         connection.send(meters.needed_by(&changes)).await?;
-                        unused = meters.unused_by(mirror.table());
                     }
                     if self.write(&mut connection, changes).await? {
                         mirror.commit();
                         dumps.stale.clear();
                         dumps.closed.clear();
                         (has_table, dumps.are_requests_metered) = (true, true);
-                        if !unused.is_empty() {
-                            connection.send(unused).await?;
-                        }
                     }
+                }
+                let unused = take(&mut dumps.unused_meters);
+                if may_write && has_table && !unused.is_empty() {
+                    connection.send(unused).await?;
                 }
                 if has_table && !self.report.borrow().has(&table) {
                     self.tell(|it| (it.table, it.failure, it.refusal) = (Some(table), None, None));
@@ -290,8 +291,9 @@ impl Session {
         let Table { rules, ports, .. } = table;
         let mut flows = if rules.is_filtering() { compile(table.policy(), ports) } else { Vec::new() };
         if let Some(server) = &rules.dhcp {
-            flows = with_dhcp(flows, &server.subnet, &server.assignments, ports);
+            flows = with_dhcp(flows, table.policy(), &server.subnet, &server.assignments, ports);
         }
+        flows = with_loop_guard(flows, table.policy(), ports);
         if self.report.borrow().lacks_meters {
             flows.retain(|flow| flow.meter().is_none() && flow.controller_meter().is_none());
         }
@@ -311,10 +313,11 @@ impl Session {
         let dump = connection.dump().await?;
         dumps.stale.extend(dump.iter().map(|flow| flow.cookie).find(|cookie| *cookie == PIN_COOKIE));
         let (is_edited, mut counters) = (mirror.observe(&dump), read(table.policy(), &dump));
-        if dumps.has_meters {
-            let meters = connection.dump_meters().await?;
-            counters.dropped.extend(meters.dropped().filter(|it| table.ports.vms.contains_key(&it.port)));
-            dumps.are_requests_metered &= !meters.leave_unlimited(mirror.table());
+        let meters = connection.dump_meters().await?;
+        counters.dropped.extend(meters.dropped().filter(|it| table.ports.vms.contains_key(&it.port)));
+        dumps.are_requests_metered &= !meters.leave_unlimited(mirror.table());
+        if !take(&mut dumps.is_table_new) {
+            dumps.unused_meters = meters.unused_by(mirror.table());
         }
         if replace(&mut dumps.pauses, pause_records(&counters)) != dumps.pauses {
             mirror.want(self.flows(table, dumps));

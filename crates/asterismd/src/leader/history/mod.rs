@@ -6,7 +6,7 @@ use std::{cell::LazyCell, collections::BTreeMap, sync::Arc, time::Duration};
 
 use asterism_api::v1;
 use asterism_model::{
-    FeatureLevel, HostId, NetworkState, ObservedHost, Operation,
+    FeatureLevel, HostId, NetworkState, ObservedGuest, ObservedHost, Operation,
     history::{Fault, LastVm, Observation, Outage, Report},
 };
 use asterism_planner::{
@@ -26,8 +26,11 @@ use crate::base::clock::Clock;
 const INTERVAL: Duration = Duration::from_millis(500);
 /// The task uses at most one part in this many of a thread.
 const SHARE: u32 = 50;
-/// A larger report takes nothing more. Also the limit for the VMs of one host.
+/// A larger report takes nothing more.
 const MAX_BYTES: usize = 64 << 10;
+/// The limit for one list of VMs: about 1,100 interfaces with libvirt's ids. A report may end with two such
+/// lists, and must fit into an entry of the log.
+const MAX_LIST_BYTES: usize = 256 << 10;
 
 pub(super) struct Historian {
     replica: Replica,
@@ -136,7 +139,7 @@ impl Historian {
             if before.is_some_and(|before| Arc::ptr_eq(&before.0, picture) && before.1 == waiting) {
                 continue;
             }
-            let vms = to_record(running_ports(lane));
+            let vms = to_record(state, running_ports(lane));
             if state.history().last_vms.get(&lane.host).is_none_or(|recorded| **recorded != *vms) {
                 total += bytes(&vms);
                 report.last_vms.insert(lane.host, vms.into());
@@ -165,16 +168,24 @@ impl Historian {
 fn vms(state: &NetworkState, view: &LeadingView, fault: Fault) -> Vec<LastVm> {
     let of_pool = state.hosts().values().filter(|host| fault == Fault::Unreachable(host.pool));
     let lanes = of_pool.map(|host| host.id).chain(fault.host()).filter_map(|host| view.lane(host));
-    to_record(lanes.filter_map(|lane| known_vms(state, lane)).flatten())
+    to_record(state, lanes.filter_map(|lane| known_vms(state, lane)).flatten())
 }
 
-fn to_record<'a>(ports: impl Iterator<Item = VmPort<'a>>) -> Vec<LastVm> {
-    let vms = ports.map(|it| LastVm { network: it.network, port: it.port.into(), guest: it.guest.clone() });
-    vms.scan(0, |total, vm| {
-        *total += bytes(&vm);
-        (*total <= MAX_BYTES).then_some(vm)
-    })
-    .collect()
+/// As many VMs as fit. A list that lacks some says so.
+fn to_record<'a>(state: &NetworkState, ports: impl Iterator<Item = VmPort<'a>>) -> Vec<LastVm> {
+    let (mut vms, mut total) = (Vec::new(), 0);
+    for VmPort { network, port, guest, .. } in ports {
+        let mut vm = LastVm { network, port: port.into(), guest: guest.clone(), is_last_that_fits: false };
+        total += bytes(&vm);
+        if total > MAX_LIST_BYTES {
+            // A host may report an id of any length.
+            (vm.guest, vm.is_last_that_fits) = (ObservedGuest::default(), true);
+            vms.extend((state.level() >= FeatureLevel::CUT_LISTS).then_some(vm));
+            break;
+        }
+        vms.push(vm);
+    }
+    vms
 }
 
 fn bytes(value: &impl Serialize) -> usize {

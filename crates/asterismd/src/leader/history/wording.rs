@@ -83,7 +83,7 @@ fn observation(
             format!("pools {} and {} {what}", field("pool", pool), field("peer", peer))
         }
     };
-    let label = |LastVm { network, port, guest }: &LastVm| {
+    let label = |LastVm { network, port, guest, .. }: &LastVm| {
         let name = directory.name(&guest.vm).unwrap_or(if guest.vm.is_empty() { port } else { &guest.vm });
         Some(format!("{name:.MAX_NAME$} ({})", state.networks().get(network)?.name))
     };

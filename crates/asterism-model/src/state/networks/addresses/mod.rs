@@ -19,6 +19,7 @@ use crate::{
     base::shared::Shared,
     state::{
         Timestamp,
+        cluster::level::FeatureLevel,
         networks::{
             firewall::{Firewall, FirewallMode, Mac, Policy},
             network::{PrivateNetwork, is_default},
@@ -141,7 +142,10 @@ impl PrivateNetwork {
 
 /// A firewall in mode `off` with the members of another.
 fn without_rules(other: &Firewall) -> Firewall {
-    let mut record = Firewall::default().with_policy(Policy { mode: FirewallMode::Off, ..Policy::default() });
+    // Its stored form is the same at all levels.
+    let policy = Policy { mode: FirewallMode::Off, ..Policy::initial(FeatureLevel::FIRST) };
+    let mut record = Firewall::default().with_policy(policy);
     (record.members, record.is_ready) = (other.members.clone(), other.is_ready);
+    record.is_hardened = other.is_hardened;
     record
 }

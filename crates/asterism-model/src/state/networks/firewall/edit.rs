@@ -17,8 +17,7 @@ pub struct FirewallChange {
     pub edits: Vec<Edit>,
 }
 
-/// One change of a firewall's policy. On a network without a firewall, an edit starts from
-/// [`Policy::default`], which only audits.
+/// One change of a firewall's policy. On a network without a firewall, a change must choose the mode.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Edit {
@@ -74,9 +73,18 @@ impl FirewallChange {
         policy: Option<&Policy>,
         level: FeatureLevel,
     ) -> Result<Option<Policy>, String> {
-        let policy =
-            self.edits.iter().try_fold(policy.cloned(), |it, edit| it.unwrap_or_default().edited(edit))?;
-        policy.iter().try_for_each(|policy| policy.check_for(level >= FeatureLevel::OUTSIDE))?;
+        let is_decided = |edit: &Edit| matches!(edit, Edit::Mode(_) | Edit::Replace(_) | Edit::Remove);
+        let lacks_mode = policy.is_none() && !self.edits.is_empty() && !self.edits.iter().any(is_decided);
+        if lacks_mode && level >= FeatureLevel::SAFE_FIREWALLS {
+            return Err(format!(
+                "no mode is chosen, so this would have no effect; first run `asterctl firewall set {} --mode MODE` \
+                 with audit, enforce or off",
+                self.network
+            ));
+        }
+        let edited = |it: Option<Policy>, edit| it.unwrap_or_else(|| Policy::initial(level)).edited(edit);
+        let policy = self.edits.iter().try_fold(policy.cloned(), edited)?;
+        policy.iter().try_for_each(|policy| policy.check_for(level))?;
         Ok(policy)
     }
 

@@ -1,14 +1,17 @@
-//! The limits that protect other VMs from a guest's loop or flood.
+//! The limits that protect other VMs from a guest's flood.
 
-use std::{collections::BTreeSet, fmt};
+use std::{borrow::Cow, collections::BTreeSet, fmt};
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::{
+    Deserialize, Deserializer, Serialize, Serializer,
+    de::{Error, MapAccess, Unexpected, Visitor, value::MapAccessDeserializer},
+};
 
 use super::Selector;
 use crate::state::requests::scalars;
 
-/// What each VM's port may send. A port that uses the MAC address of another VM is also blocked.
+/// What each VM's port may send.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[schemars(rename = "FirewallLimits")]
@@ -26,10 +29,77 @@ pub struct Limits {
 
 /// A change of the limits. An absent field keeps its value, or gets its default if the limits were off.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
 pub struct LimitsChange {
+    #[serde(deserialize_with = "scalars::optional")]
     pub max_broadcasts: Option<u32>,
+    #[serde(deserialize_with = "scalars::optional")]
     pub max_macs: Option<u32>,
     pub exempt: Option<BTreeSet<Selector>>,
+}
+
+/// The limits in a configuration: the word `none`, or some of their keys.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LimitsConfig {
+    None,
+    Given(LimitsChange),
+}
+
+const NONE: &str = "none";
+
+impl LimitsConfig {
+    /// The limits, if they have both numbers.
+    pub(crate) fn complete(&self) -> Option<Limits> {
+        let Self::Given(given) = self else { return None };
+        given.max_broadcasts.and(given.max_macs).map(|_| Limits::default().changed(given.clone()))
+    }
+}
+
+impl Serialize for LimitsConfig {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            Self::None => serializer.serialize_str(NONE),
+            Self::Given(given) => given.serialize(serializer),
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for LimitsConfig {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(LimitsOrNone)
+    }
+}
+
+struct LimitsOrNone;
+
+impl<'de> Visitor<'de> for LimitsOrNone {
+    type Value = LimitsConfig;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the keys `max_broadcasts`, `max_macs` and `exempt`, or `none` to remove the limits")
+    }
+
+    fn visit_str<E: Error>(self, text: &str) -> Result<Self::Value, E> {
+        if text == NONE {
+            Ok(LimitsConfig::None)
+        } else {
+            Err(E::invalid_value(Unexpected::Str(text), &self))
+        }
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Self::Value, A::Error> {
+        LimitsChange::deserialize(MapAccessDeserializer::new(map)).map(LimitsConfig::Given)
+    }
+}
+
+impl JsonSchema for LimitsConfig {
+    fn schema_name() -> Cow<'static, str> {
+        "FirewallLimitsConfig".into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        json_schema!({"anyOf": [generator.subschema_for::<Limits>(), {"type": "string", "enum": [NONE]}]})
+    }
 }
 
 impl Default for Limits {
@@ -39,7 +109,18 @@ impl Default for Limits {
 }
 
 impl Limits {
-    pub(super) fn changed(self, change: LimitsChange) -> Self {
+    /// The default numbers, or those of `present` where they are lower. No VM is exempt.
+    pub(crate) fn strictest_default(present: Option<&Self>) -> Self {
+        let default = Self::default();
+        let present = present.unwrap_or(&default);
+        Self {
+            max_broadcasts: default.max_broadcasts.min(present.max_broadcasts),
+            max_macs: default.max_macs.min(present.max_macs),
+            exempt: BTreeSet::new(),
+        }
+    }
+
+    pub(crate) fn changed(self, change: LimitsChange) -> Self {
         Self {
             max_broadcasts: change.max_broadcasts.unwrap_or(self.max_broadcasts),
             max_macs: change.max_macs.unwrap_or(self.max_macs),

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::{
     edit::{Edit, FirewallChange},
-    limits::{Limits, LimitsChange},
+    limits::{Limits, LimitsChange, LimitsConfig},
     members::{Admission, MAX_MEMBERS, MAX_TAGS, Member, MemberReport},
     policy::{
         Action, FailMode, FirewallMode, MAX_BYTES, MAX_ENDS, MAX_ENTRIES, MAX_FURTHER_MACS, MAX_PORT_BLOCKS,
@@ -84,6 +84,10 @@ pub struct Firewall {
     pub members: Shared<BTreeMap<Mac, Member>>,
     /// Whether a leader has recorded the members. Until then, rules that name VMs would match none.
     pub is_ready: bool,
+    /// Whether the flows of [feature level 8](crate::FeatureLevel::SAFE_FIREWALLS) apply. A `deny` of a prefix
+    /// then matches VMs too, guests can't claim each other's addresses, and new connections have a limit.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_hardened: bool,
     /// With [`Policy::assigned_addresses`] and a subnet, the address of each member; 0.0.0.0 if it has none.
     /// Otherwise this is empty.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -93,7 +97,8 @@ pub struct Firewall {
 impl Firewall {
     /// A firewall whose members are complete. The policy is not checked.
     pub fn new(policy: Policy, members: BTreeMap<Mac, Member>) -> Self {
-        Self { members: members.into(), is_ready: true, ..Self::default() }.with_policy(policy)
+        Self { members: members.into(), is_ready: true, is_hardened: true, ..Self::default() }
+            .with_policy(policy)
     }
 
     pub fn policy(&self) -> &Shared<Policy> {

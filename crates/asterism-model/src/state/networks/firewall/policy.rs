@@ -14,6 +14,7 @@ use super::{End, Limits, Mac, Prefix, Selector, Service, selector::OUTSIDE};
 use crate::{
     base::name::Name,
     state::{
+        cluster::level::FeatureLevel,
         networks::network::is_default,
         requests::{refusal::Listing, scalars},
     },
@@ -83,9 +84,9 @@ choice! {
     /// What a restarted switch does until a leader has given it the rules again.
     FailMode, "FirewallFailMode", "open or closed",
     /// The switch forwards without rules.
-    #[default]
     Open,
     /// The switch cuts its VMs off.
+    #[default]
     Closed,
 }
 
@@ -99,8 +100,9 @@ pub struct Policy {
     pub default: Action,
     #[serde(default)]
     pub fail: FailMode,
-    /// Without this key, ports have no limits.
+    /// `none` removes them. If omitted, a firewall keeps its limits, and a new one has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<super::LimitsConfig>")]
     pub limits: Option<Limits>,
     /// VMs that may use any address, serve DHCP and advertise routes.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -146,6 +148,31 @@ impl fmt::Display for Rule {
 }
 
 impl Policy {
+    /// The policy from which the first edit of a network starts.
+    pub(crate) fn initial(level: FeatureLevel) -> Self {
+        let fail = if level >= FeatureLevel::SAFE_FIREWALLS { FailMode::Closed } else { FailMode::Open };
+        Self { fail, ..Self::default() }
+    }
+
+    /// Whether a rule matches each packet with an address in the prefixes of this end. An `allow` does not,
+    /// since a VM chooses its own address.
+    pub fn matches_any_address(&self, rule: &Rule, end: &End) -> bool {
+        let is_bare = |it: &Selector| matches!(it, Selector::Prefix(prefix) if !prefix.is_multicast());
+        rule.action == Action::Deny && self.selectors_of(end).any(is_bare)
+    }
+
+    /// The bits of a register that the rules need. An end that [`Self::matches_any_address`] in some rules
+    /// and not in others has two.
+    pub fn bits(&self) -> usize {
+        let mut uses = BTreeMap::new();
+        for rule in &self.rules {
+            for end in [&rule.from, &rule.to].into_iter().filter(|end| **end != End::Any) {
+                uses.entry((end, rule.action)).or_insert_with(|| self.matches_any_address(rule, end));
+            }
+        }
+        BTreeSet::from_iter(uses.into_iter().map(|((end, _), by_address)| (end, by_address))).len()
+    }
+
     /// Whether a switch without flows must drop all frames. An audit never cuts VMs off.
     pub fn fails_closed(&self) -> bool {
         self.mode == FirewallMode::Enforce && self.fail == FailMode::Closed
@@ -198,12 +225,20 @@ impl Policy {
     /// # Errors
     /// Names the first part that is invalid or exceeds a limit.
     pub fn check(&self) -> Result<(), String> {
-        self.check_for(true)
+        self.check_for(FeatureLevel::HIGHEST)
     }
 
-    /// Without `knows_outside`, a rule that names `outside` lacks a group, as it does for older versions.
-    pub(super) fn check_for(&self, knows_outside: bool) -> Result<(), String> {
+    /// Checks it as all versions with this level do.
+    pub(super) fn check_for(&self, level: FeatureLevel) -> Result<(), String> {
+        let knows_outside = level >= FeatureLevel::OUTSIDE;
         self.check_limits(knows_outside)?;
+        if level >= FeatureLevel::SAFE_FIREWALLS && self.bits() > MAX_ENDS {
+            return Err(format!(
+                "it would have {} groups and different selectors in rules; the limit is {MAX_ENDS}, and one with a \
+                 prefix counts twice if both allow and deny use it",
+                self.bits()
+            ));
+        }
         self.limits.iter().try_for_each(Limits::check)?;
         let is_group = |name: &Name| matches!(name.as_str().parse(), Ok(End::Group(_)));
         if let Some(name) = self.groups.keys().find(|name| !is_group(name)) {

@@ -145,7 +145,7 @@ pub enum Selector {
     Tag(String),
     Mac(Mac),
     /// A bare prefix. It matches multicast groups, machines behind routers and gateways, and VMs by their
-    /// declared addresses.
+    /// declared addresses. In a `deny`, it also matches each packet with such an address.
     Prefix(Prefix),
     /// `ip:PREFIX`. It matches any packet with such an address, whoever has chosen the address.
     Ip(Prefix),

@@ -55,6 +55,11 @@ const PROTOCOLS: [(&str, u8); 5] = [("gre", 47), ("esp", 50), ("ospf", 89), ("vr
 const RESERVED_PROTOCOLS: [u8; 9] = [0, 1, 2, 6, 17, 43, 44, 58, 60];
 
 impl Service {
+    /// IPsec's authentication header, which a switch matches only in IPv4.
+    pub const AUTHENTICATION_HEADER: Self = Self::Protocol(51);
+    /// What messages say about that.
+    pub const HEADER_IS_SKIPPED: &str = "over IPv6, the rules for the protocol behind that header decide";
+
     /// Whether this service matches all traffic that `other` matches.
     pub fn contains(self, other: Self) -> bool {
         match (self, other) {

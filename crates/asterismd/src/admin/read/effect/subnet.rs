@@ -6,11 +6,13 @@ use asterism_api::{ApiError, v1};
 use asterism_model::{
     Listing, NetworkState, PrivateNetwork, addresses::Subnet, config::Resource, firewall::Mac,
 };
+use asterism_planner::verify::Kind;
 
 use super::{Index, firewall::flows_pause, warning_about};
 use crate::{
     admin::read::{Reader, require_leading},
     base::busy::run_blocking,
+    leader::firewall::problems,
 };
 
 impl Reader {
@@ -22,24 +24,40 @@ impl Reader {
         effect: &mut v1::AppliedConfiguration,
     ) -> Result<(), ApiError> {
         let both = next.networks().values().filter_map(|new| Some([state.networks().get(&new.id)?, new]));
-        let changed = Vec::from_iter(both.filter(|[old, new]| old.addresses.subnet != new.addresses.subnet));
+        let changed =
+            Vec::from_iter(both.filter(|[old, new]| {
+                old.addresses.subnet != new.addresses.subnet || begins_to_guard(old, new)
+            }));
         if changed.is_empty() {
             return Ok(());
         }
         let shown = self.view.borrow().clone();
-        let index = Index::of(state, require_leading(&shown)?);
+        let leading = require_leading(&shown)?;
+        let index = Index::of(state, leading);
         for [old, new] in changed {
             let resource = Resource::Network(new.name.clone());
             let impacts = run_blocking(|| impacts(old, new, &index.running(new.id, |_| true).vms));
             effect.disconnects |= impacts.iter().any(|it| it.disconnects);
             effect.warnings.extend(impacts.iter().map(|it| warning_about(&resource, &it.text, &it.vms)));
             effect.warnings.extend(unmatched_pins(old, new).map(|text| warning_about(&resource, &text, [])));
+            if begins_to_guard(old, new) {
+                let problems = problems(state, leading, old, &self.clock).into_iter();
+                let texts = problems.filter(|it| it.kind == Kind::DuplicateAddress).map(|it| it.text);
+                let text = |text| format!("{text}; a VM that uses the address of another will be cut off");
+                effect.warnings.extend(BTreeSet::from_iter(texts).into_iter().map(text));
+            }
             if let Some(change) = effect.changes.iter_mut().find(|it| it.resource == resource.to_string()) {
                 change.impacts.extend(impacts);
             }
         }
         Ok(())
     }
+}
+
+/// Whether switches begin to drop the claims of another VM's address, as when an upgrade is finalized.
+fn begins_to_guard(old: &PrivateNetwork, new: &PrivateNetwork) -> bool {
+    let is_hardened = |network: &PrivateNetwork| network.member_record().is_some_and(|it| it.is_hardened);
+    old.subnet().is_some() && !is_hardened(old) && is_hardened(new)
 }
 
 /// The impacts that concern at least one VM. `running` are the VMs of the network.
@@ -80,7 +98,7 @@ fn impacts(old: &PrivateNetwork, new: &PrivateNetwork, running: &BTreeSet<String
 fn takeover(subnet: &Subnet) -> String {
     format!(
         "other DHCP servers in this network no longer get requests, and no VM can use {}; a VM with a fixed \
-         address in {} needs a pin",
+         address in {} needs a pin, or it is cut off once another VM gets that address",
         subnet.server(),
         subnet.dynamic_range()
     )

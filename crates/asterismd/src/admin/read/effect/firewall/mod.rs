@@ -10,9 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use asterism_api::{ApiError, convert::firewall::unmatched, v1};
 use asterism_firewall::advice;
 use asterism_model::{
-    Listing, NetworkId, NetworkState, PrivateNetwork,
+    FeatureLevel, Listing, NetworkId, NetworkState, PrivateNetwork,
     config::Resource,
-    firewall::{Admission, FailMode, Firewall, FirewallMode},
+    firewall::{Admission, Firewall, FirewallMode, Policy},
 };
 use asterism_planner::vms::MemberTracker;
 use futures::future::join_all;
@@ -197,9 +197,13 @@ impl<'a> Changed<'a> {
         impacts
     }
 
+    /// Whether it is enforced and fails closed, before and after.
+    fn fail_modes(&self) -> [bool; 2] {
+        self.firewalls().map(|it| it.is_some_and(|it| it.policy().fails_closed()))
+    }
+
     fn pause(&self) -> Option<&'static str> {
-        let [was_closed, is_closed] =
-            self.firewalls().map(|it| it.is_some_and(|it| it.policy().fails_closed()));
+        let [was_closed, is_closed] = self.fail_modes();
         if let Some(text) = flows_pause(self.old?, self.new) {
             Some(text)
         } else if was_closed && !is_closed && self.modes()[1] == FirewallMode::Enforce {
@@ -229,14 +233,14 @@ impl<'a> Changed<'a> {
         if new.is_some_and(|it| it.policy().assigned_addresses) && self.new.subnet().is_none() {
             warnings.push("`assigned_addresses` holds no VM while the network has no subnet".into());
         }
-        let has_limits = |it: Option<&Firewall>| it.is_some_and(|it| it.policy().limits.is_some());
-        if after != FirewallMode::Off && has_limits(new) && (begins || !has_limits(old)) {
-            let is_closed = new.is_some_and(|it| it.policy().fail == FailMode::Closed);
-            warnings.push(format!(
-                "with limits, a switch loses the rules at `ovs-ctl restart` or `systemctl reload ovs-vswitchd`; until \
-                a leader has written them again, its VMs {}",
-                if is_closed { "are cut off" } else { "reach each other unfiltered" }
-            ));
+        let [was_closed, is_closed] = self.fail_modes();
+        if is_closed && !was_closed && !begins {
+            warnings.push(
+                "with `fail: closed`, a VM that starts or migrates has no network while no controller leads"
+                    .into(),
+            );
+        } else if after == FirewallMode::Enforce && !is_closed && (begins || was_closed) {
+            warnings.push("with `fail: open`, the VMs of a switch that restarts reach each other unfiltered until a leader has written the rules again".into());
         }
         warnings
     }
@@ -250,7 +254,7 @@ pub(super) fn flows_pause(old: &PrivateNetwork, new: &PrivateNetwork) -> Option<
 
 /// The parts of a firewall that a change can alter.
 fn decisive(network: &PrivateNetwork) -> Option<impl PartialEq> {
-    network.firewall.as_ref().map(|it| (it.policy(), &it.assigned))
+    network.firewall.as_ref().map(|it| (it.policy(), &it.assigned, it.is_hardened))
 }
 
 /// What enforcement does to ports, whatever the rules say.
@@ -263,10 +267,13 @@ fn unfit_ports(index: &Index<'_>, network: NetworkId, firewall: &Firewall) -> Op
     (!vms.is_empty()).then_some(v1::VmImpact { text, disconnects: true, vms })
 }
 
-/// A bridge that leaves its network stays for its VMs, but loses its rules.
+/// A bridge that leaves its network stays for its VMs. With `fail: open`, it loses its rules.
 fn opened_bridges(state: &NetworkState, next: &NetworkState) -> Vec<String> {
-    let enforced =
-        state.networks().values().filter(|it| it.policy().is_some_and(|it| it.mode == FirewallMode::Enforce));
+    let opens = |policy: &Policy| {
+        policy.mode == FirewallMode::Enforce
+            && !(policy.fails_closed() && state.level() >= FeatureLevel::BARRIERS)
+    };
+    let enforced = state.networks().values().filter(|it| it.policy().is_some_and(|it| opens(it)));
     let shrunk = enforced.filter(|old| {
         let new = next.networks().get(&old.id);
         let staying = BTreeSet::from_iter(

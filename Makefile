@@ -18,7 +18,7 @@ VM_TOOLS := libvirt-daemon libvirt-daemon-driver-qemu optional:libvirt-daemon-dr
 CLIENTS := chromium chromium-driver python3-venv dpkg-dev rpm libfaketime
 # For the test of subnets. None of them starts a service by itself.
 DHCP_CLIENTS := isc-dhcp-client udhcpc dhcpcd-base systemd
-EXTERNAL := $(EMULATION) $(VM_TOOLS) $(CLIENTS) $(DHCP_CLIENTS) etcd-server etcd-client
+EXTERNAL := $(EMULATION) $(VM_TOOLS) $(CLIENTS) $(DHCP_CLIENTS) nftables etcd-server etcd-client
 # For .ci/lint-scripts.sh.
 LINTERS := shellcheck python3-venv
 

@@ -24,6 +24,7 @@ main() {
         sh encryption.sh || fail "IPsec does not work"
     fi
 
+    keep_key
     save
     outcome=", and keeps its former listeners and certificates"
     trap restore EXIT
@@ -65,6 +66,13 @@ require_same_ca() {
     [ ! -s $dir/host.pem ] ||
         openssl verify -no_check_time -partial_chain -trusted issuer.pem $dir/host.pem >/dev/null 2>&1 ||
         fail "its certificate is not from $(describe issuer.pem). $remedy"
+}
+
+# The cluster knows the host by its key. A key from another CA replaces it without further steps.
+keep_key() {
+    if [ -s $dir/host.key ] && openssl verify -partial_chain -trusted issuer.pem $dir/host.pem >/dev/null 2>&1; then
+        cp $dir/host.key $dir/host.pem .
+    fi
 }
 
 # listen.sh removes those on port 6640, but only from the database.

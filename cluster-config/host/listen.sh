@@ -1,6 +1,7 @@
 #!/bin/sh
 # Makes the OVSDB listen for Asterism's controllers. Proxmox VE deletes the database at each boot.
-# With --wait, it then waits up to a minute for the bridges, which VMs need in order to start.
+# With --wait, it also provides the bridges, which VMs need in order to start: it creates those that proxmox.sh
+# has saved, or else waits up to a minute for the leader.
 # Without --replace-identity, it leaves a switch alone that has got another certificate.
 set -eu
 dir=/etc/openvswitch/asterism
@@ -14,13 +15,30 @@ fence() {
     vsctl --if-exists get Open_vSwitch . external_ids:asterism-fence
 }
 
+# The bridges get no tunnels, so they connect only local VMs. One with an enforced firewall forwards nothing.
+create_saved_bridges() {
+    while IFS=, read -r name mtu datapath fail_mode firewall; do
+        ! vsctl br-exists "$name" || continue
+        mark=external_ids:asterism-network=${name#ast}
+        vsctl add-br "$name" \
+            -- set Bridge "$name" "$mark" "datapath_type=\"$datapath\"" "fail_mode=${fail_mode:-[]}" \
+            ${firewall:+"external_ids:asterism-firewall=$firewall"} \
+            -- set Port "$name" "$mark" vlan_mode=trunk trunks=4095 \
+            -- set Interface "$name" "$mark" "mtu_request=${mtu:-[]}" ||
+            echo "the bridge $name could not be created" >&2
+    done <$dir/bridges
+}
+
 key=$(vsctl --bare --columns=private_key list SSL)
 if [ "${key:-$dir/host.key}" != $dir/host.key ] && [ "${1:-}" != --replace-identity ]; then
     echo "Open vSwitch uses $key, so the controllers can't connect; see 'asterctl host prepare --help'" >&2
     exit 1
 fi
 
-was_managed=$(fence)
+needs_leader=
+if [ "${1:-}" = --wait ] && [ -z "$(fence)" ]; then
+    if [ -e $dir/bridges ]; then create_saved_bridges; else needs_leader=yes; fi
+fi
 # Without the leader's mark, the value stays when the host's last network goes.
 vsctl set-ssl "$dir/host.key" "$dir/host.pem" "$dir/controllers.pem" \
     -- set Open_vSwitch . other_config:max-revalidator=100 -- remove Open_vSwitch . external_ids asterism-revalidator
@@ -39,7 +57,7 @@ done
 vsctl get-manager | grep -qxF "$target" ||
     vsctl -- --id=@new create Manager "target=\"$target\"" -- add Open_vSwitch . manager_options @new >/dev/null
 
-[ "${1:-}" = --wait ] && [ -z "$was_managed" ] || exit 0
+[ -n "$needs_leader" ] || exit 0
 # Each write of the leader changes the fence.
 for _ in $(seq 20); do
     before=$(fence)

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod end_to_end;
+mod guard;
 mod hosts;
 mod links;
 mod prepare;

@@ -28,3 +28,8 @@ fn another_ca_needs_a_flag_and_ends_old_connections() {
 fn the_identity_of_other_software_needs_a_flag() {
     end_to_end!(|| run("identities"));
 }
+
+#[test]
+fn a_node_of_proxmox_boots_with_its_last_bridges() {
+    end_to_end!(|| run("bridges"));
+}

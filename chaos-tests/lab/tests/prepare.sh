@@ -4,6 +4,7 @@ set -euo pipefail
 [ -e /run/asterism-lab.sandbox ] || { echo "prepare.sh runs only in the laboratory's sandbox" >&2; exit 2; }
 
 asterctl=$1 ip=10.0.0.4 dir=/etc/openvswitch/asterism listen=/usr/local/libexec/asterism/listen.sh
+proxmox=$PWD/../../cluster-config/host/proxmox.sh
 managers=--remote=db:Open_vSwitch,Open_vSwitch,manager_options table=db:Open_vSwitch,SSL
 identity=("--private-key=$table,private_key" "--certificate=$table,certificate")
 usual=("$managers" "${identity[@]}" "--bootstrap-ca-cert=$table,ca_cert")
@@ -16,6 +17,7 @@ listeners() {
     said "removed the listener ptcp:6640" "ptcp:6641:$ip stays" "host update p1/a"
     exits 0 connect ours
     exits 1 connect other
+    exits 1 ovsdb-client -p ours/admin.key -c ours/admin.pem -C both.pem list-dbs ssl:$ip:6640
     exits 1 ovsdb-client list-dbs tcp:$ip:6640
     exits 0 ovsdb-client list-dbs tcp:127.0.0.1:6642
     [ $dir/listen.sh -ef $listen ]
@@ -49,11 +51,16 @@ authorities() {
     connect ours monitor Open_vSwitch Open_vSwitch next_cfg >session 2>&1 &
     local session=$!
     until [ -s session ]; do sleep 0.05; done
+    cp $dir/host.key first.key
     exits 0 prepare ours
+    cmp $dir/host.key first.key
     refused other --replace-ca --replace-identity
     cp -r other mixed
-    cp ours/ca.pem mixed/ovsdb-ca.pem
+    cp ours/ovsdb-ca.pem mixed/
     refused mixed "its certificate is not from"
+    rm mixed/ovsdb-ca.pem
+    exits 7 prepare mixed
+    said "pki replace-host-ca"
 
     kill -0 $session
     exits 0 prepare other --replace-ca
@@ -80,6 +87,24 @@ identities() {
     exits 1 $listen
     exits 0 vsctl get-ssl
     said other/ovsdb.key
+}
+
+# Proxmox VE empties the database at each boot.
+bridges() {
+    server "${usual[@]}"
+    exits 0 prepare ours
+    vsctl add-br vmbr0 -- add-br ast1 -- add-br ast12 -- set Interface ast12 mtu_request=1400 \
+        -- set Bridge ast1 external_ids:asterism-network=1 -- set Bridge ast12 external_ids:asterism-network=12 \
+        external_ids:asterism-firewall=sealed fail_mode=secure datapath_type=netdev
+    vsctl --columns=name,fail_mode,datapath_type,external_ids list Bridge ast1 ast12 >before
+    bash "$proxmox" "$PWD" &>/dev/null &
+    until [ -s $dir/bridges ]; do sleep 0.05; done
+
+    server "${usual[@]}"
+    exits 0 timeout 20 $listen --wait
+    [ "$(vsctl list-br | xargs)" = "ast1 ast12" ]
+    vsctl --columns=name,fail_mode,datapath_type,external_ids list Bridge ast1 ast12 | diff before -
+    [ "$(vsctl get Interface ast12 mtu_request -- get Port ast12 trunks | xargs)" = "1400 [4095]" ]
 }
 
 # Starts a server with these options and an empty database.

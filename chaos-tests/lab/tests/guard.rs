@@ -1,0 +1,11 @@
+//! The guard of encrypted networks, on a host whose IPsec daemon is down. `guard.py` has the cases.
+
+use asterism_lab::{Tool, end_to_end};
+
+#[test]
+fn external_an_encrypted_tunnel_accepts_nothing_in_clear() {
+    end_to_end!(|| {
+        let script = Tool::new("python3").args(["tests/guard.py", "../../cluster-config/host/guard.nft"]);
+        script.run("sending tunnel packets").map(drop)
+    });
+}

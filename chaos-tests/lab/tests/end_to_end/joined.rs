@@ -1,38 +1,41 @@
-//! A host whose own interface takes part in a private network.
+//! A host takes part in a private network only if it is declared as a member.
 
 use std::net::Ipv4Addr;
 
-use asterism_lab::wait;
+use asterism_lab::{HostName, Lab, Result, wait};
 
 use super::stage::{self, PATIENCE, end_to_end};
 
+const HOST: HostName = HostName::new(1, 2);
+const ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 168, 7, 200);
+
 #[test]
-fn a_host_that_vms_can_reach_is_named_and_one_whose_interface_is_only_up_is_not() {
+fn basic_a_host_with_an_address_in_a_bridge_is_reached_only_while_it_is_declared() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 2)?;
         stage::create_with_vms(&mut lab, "blue")?;
-        let hosts = lab.host_names();
-        let on_host =
-            |at: usize, script: &str| stage::shell(lab.host(hosts[at])?, script).run("configuring a host");
-        // XCP-ng does this with each bridge.
-        on_host(0, "ip link set ast1 up")?;
-        on_host(1, "ip address add 192.168.7.200/24 dev ast1; ip link set ast1 up")?;
-        let (guest, address) = (lab.netns("blue-p1h1")?, Ipv4Addr::new(192, 168, 7, 200));
-        wait::until("the guest reaches the host", PATIENCE, || {
-            guest.ping(address.into())?.then_some(()).ok_or_else(|| "no answer".to_owned())
-        })?;
-
-        let text = stage::wait_for_output(&lab, "verify", 9, "not isolated on p1/h2")?;
-        assert!(!text.contains("not isolated on p1/h1"), "{text}");
-        let commands = Vec::from_iter(text.split("run `").skip(1).filter_map(|rest| rest.split('`').next()));
-        let [repair, accept] = commands[..] else { panic!("{text}") };
-        on_host(1, repair)?;
+        let on_host = |script: &str| stage::shell(lab.host(HOST)?, script).run("configuring a host");
+        on_host(&format!("ip address add {ADDRESS}/24 dev ast1; ip link set ast1 up"))?;
         stage::wait_until_verified(&lab)?;
-        assert!(!guest.ping(address.into())?);
+        assert!(!lab.netns("blue-p1h1")?.ping(ADDRESS.into())?);
 
-        on_host(1, "ip link set ast1 up")?;
-        stage::wait_for_output(&lab, "doctor", 9, "not isolated on p1/h2")?;
-        on_host(1, accept)?;
-        stage::wait_until_verified(&lab)
+        on_host("ovs-vsctl set Interface ast1 external_ids:vm-id=host")?;
+        wait_until_reached(&lab, true)?;
+        on_host("ovs-vsctl remove Interface ast1 external_ids vm-id")?;
+        wait_until_reached(&lab, false)?;
+
+        on_host(
+            "ovs-vsctl clear Port ast1 trunks vlan_mode -- add-port ast1 box -- set Interface box type=internal",
+        )?;
+        on_host("ovs-vsctl wait-until Port ast1 trunks=4095 -- wait-until Port box trunks=4095")?;
+        stage::wait_for_text(&lab, "verify", "port box is cut off")
     });
+}
+
+/// The guest runs on the other host: with the userspace datapath, a kernel also sees its own VMs' devices.
+fn wait_until_reached(lab: &Lab, is_wanted: bool) -> Result<()> {
+    let guest = lab.netns("blue-p1h1")?;
+    wait::until(format!("a guest reaches the host: {is_wanted}"), PATIENCE, || {
+        (guest.ping(ADDRESS.into())? == is_wanted).then_some(()).ok_or_else(|| "not yet".to_owned())
+    })
 }

@@ -126,6 +126,7 @@ fn same_bridge(one: &ObservedBridge, other: &ObservedBridge) -> bool {
         && settings.forwards_bpdus == other.settings.forwards_bpdus
         && settings.mac_table_size == other.settings.mac_table_size
         && settings.runs_spanning_tree == other.settings.runs_spanning_tree
+        && settings.host_ports == other.settings.host_ports
         && *own_interface == other.own_interface
         && *plugin_ports == other.plugin_ports
         && *foreign_ports == other.foreign_ports

@@ -76,6 +76,7 @@ pub use state::{
     cluster::{
         access::{CertificateHolder, KnownCertificate, StoredToken},
         caller::{AccessRole, Caller},
+        host_access,
         level::FeatureLevel,
         membership::{Invitation, MemberChange, MemberEvent, MemberRole, Membership, Readmission},
         secret::{ReencryptedSecret, SealedSecret, SecretOwner},
@@ -90,6 +91,7 @@ pub use state::{
         guest::ObservedGuest,
         left_out::LeftOut,
         network::{Detection, Encapsulation, PoolAttachment, PrivateNetwork, Resilience, Shape, Vni},
+        secret_keys::SecretKey,
         topology::{
             Cause, Choice, DirectedKeys, Drain, DrainExtent, NextCenter, NextPool, Rank, Star, StarPlan,
             Topology, TopologyPlan, Wiring,

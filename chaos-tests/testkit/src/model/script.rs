@@ -281,6 +281,7 @@ fn parse_host_change(words: &[&str]) -> HostChange {
         (parse_as(name), TransportChange { address, mtu: mtu.map(parse_as), outside: None })
     });
     HostChange {
+        has_new_key: false,
         ovsdb: option(words, "ovsdb")
             .map(|text| OvsdbEndpoint::try_from(text.to_owned()).expect("SCHEME:PLACE")),
         set_transports: transports.collect(),

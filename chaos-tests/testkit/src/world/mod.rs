@@ -317,7 +317,7 @@ impl World {
     }
 
     fn execute(&mut self, host: HostId, order: Order) -> Event {
-        let lost = self.hosts[&host].rows.state.filter(|version| self.state().lacks(version));
+        let lost = self.hosts[&host].rows.state.filter(|version| self.state().lacks_changes_on_host(version));
         let it = self.hosts.get_mut(&host).unwrap();
         let fence = it.rows.fence.clone();
         let event = match order {

@@ -134,6 +134,11 @@ pub struct NetworkState {
     pub(crate) webhooks: Shared<BTreeMap<Name, Webhook>>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) sickness: Shared<BTreeMap<HostId, SicknessRecord>>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) host_access: Shared<cluster::host_access::HostAccess>,
+    /// Set by a restore onto new machines, until an operator gives up what hosts have beyond the backup.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) restored: Option<cluster::restore_point::RestorePoint>,
 }
 
 impl NetworkState {

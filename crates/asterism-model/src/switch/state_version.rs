@@ -101,6 +101,17 @@ impl NetworkState {
             Err(_) => true,
         }
     }
+
+    /// Whether a host that was written from this version may have changes that the state lacks.
+    pub fn lacks_changes_on_host(&self, version: &StateVersion) -> bool {
+        self.lacks(version) || self.backup_before(version).is_some()
+    }
+
+    /// When the backup was taken that these machines began from, if the version may be newer.
+    pub fn backup_before(&self, version: &StateVersion) -> Option<Timestamp> {
+        let point = self.restored.filter(|point| version.timeline() < point.timeline)?;
+        point.revision.is_none_or(|revision| revision < version.revision).then_some(point.taken_at)
+    }
 }
 
 impl fmt::Display for StateVersion {

@@ -129,3 +129,26 @@ fn new_bridges_end_in_a_digit_and_old_ones_keep_their_names_after_upgrade_and_re
         assert!(matches!(restore(&mut world, &old, &[1]), Reply::Applied { .. }));
     }
 }
+
+#[test]
+fn new_machines_wait_for_the_operator_if_a_host_may_be_newer_than_their_backup() {
+    for (extra, shows_in_rows) in [("", true), ("firewall n1 mode=enforce", false)] {
+        let old = with(World::of(BEFORE), &format!("level 8\n{extra}"));
+        let same = old.state.version().unwrap();
+        let mut running = with(World { state: old.state.clone() }, "network n2 p1");
+        let newer = running.state.version().unwrap();
+
+        let mut new = World::of("init lab\nlevel 8");
+        restore(&mut new, &old.state, &[1]);
+        let own = new.state.version().unwrap();
+        let holds = [same, newer, own].map(|version| new.state.lacks_changes_on_host(&version));
+        assert_eq!(holds, [!shows_in_rows, true, false]);
+        let accepted = with(new, "invite c4 10.0.0.4:7400\nrecover c1").state;
+        assert!(!accepted.lacks_changes_on_host(&newer));
+        assert_eq!(accepted.membership().invited().len(), 1);
+
+        // A running cluster has shown its preview.
+        restore(&mut running, &old.state, &[1]);
+        assert!(!running.state.lacks_changes_on_host(&newer));
+    }
+}

@@ -1,5 +1,6 @@
 //! Tests that version 1 of the stored form stays readable. The files in `stored_v1/` are never regenerated.
 
+mod commands;
 mod stories;
 
 use std::{collections::BTreeSet, fs, path::PathBuf};
@@ -9,182 +10,13 @@ use asterism_model::{
     stored::digest,
 };
 use asterism_testkit::model::{self, script};
+use commands::COMMANDS;
 use serde_json::Value;
 use stories::{
     ADOPTED, AUDITED, CERTIFIED, CONVERTED, CORRECTED, DISTRUSTED, DIVERGED, ENCRYPTED, EXTENDED, HISTORY,
     MEMBERS, MOVES, OBSERVED, RAISED, REFUSED, REFUSED_ADOPTED, REFUSED_MEMBERS, REFUSED_MOVES,
     REFUSED_UPDATES, REFUSED_XAPI, SITES, UNDONE, UPDATED, XAPI,
 };
-
-/// A line of script for each kind of operation, each with all of its parts somewhere.
-const COMMANDS: &[(&str, &str)] = &[
-    ("init_cluster", "@1700000000000 init lab id=42334"),
-    ("open_session", "session"),
-    ("claim_epoch", "claim c18446744073709551615"),
-    ("add_pool", "s1#1 pool p9"),
-    ("remove_pool", "remove-pool p9"),
-    ("remove_pool_force", "remove-pool p9 force"),
-    ("add_xapi_pool", "xapi-pool x9 pin=ab"),
-    ("change_xapi_access", "access x9 address=https://[fd00::1]:8443"),
-    (
-        "record_inventory",
-        "inventory x9 epoch=3 a#1@10.0.0.1,xenbr1=10.1.0.1/9000,cert=ab b#2@fd00::2,disabled,dead",
-    ),
-    ("record_pool_report", "report x9 trusts-other=cd epoch=3"),
-    ("record_pool_report_trust", "report x9 trusts=cd epoch=3"),
-    ("record_pool_report_refusal", "report x9 refuses epoch=3"),
-    ("record_pool_report_acceptance", "report x9 accepts epoch=3"),
-    ("add_host", "host p1/x lan=10.0.0.9 san=fd00::9/9000 ovsdb=ssl:[fd00::9]:6641 datapath=netdev"),
-    ("add_host_unix", "host p1/x 10.0.0.9 ovsdb=unix:/run/openvswitch/db.sock"),
-    (
-        "update_host",
-        "change-host p1/a lan=10.0.0.8 san=-/9000 wan=fd00::8/1500 remove=vm ovsdb=ssl:[fd00::8]:6641",
-    ),
-    ("update_host_least", "change-host p1/a"),
-    ("enable_host", "enable p1/a"),
-    ("disable_host", "disable p1/a"),
-    ("remove_host", "remove p1/a force"),
-    ("forget_host", "forget h4294967295 epoch=18446744073709551615"),
-    ("create_network", "network n9 p1:san:a p2 encap=geneve mtu=1400 vni=16777215 prefer=p2 resilience=dual"),
-    ("create_network_least", "network n9 p1"),
-    ("update_network", "update n1 mtu=1400 resilience=single set=p3:san:a remove=p2 host=p1:b prefer=p3"),
-    ("update_network_least", "update n1"),
-    ("update_network_unset", "update n1 host=p1:- prefer=-"),
-    ("record_uplinks", "uplinks h7 one epoch=9"),
-    ("record_protected_ports", "protected-ports h7 missing epoch=9"),
-    ("create_network_mesh", "network n9 p1 shape=mesh"),
-    ("update_network_stars", "update n1 shape=stars"),
-    ("adopt_topology_probers", "adopt epoch=3 based=9 n1:vni=7:probers=h1+h3"),
-    ("adopt_topology_mesh", "adopt epoch=3 based=9 n1:vni=7:wiring=mesh:temporary=9 n2:vni=8:wiring=probing"),
-    ("record_guard", "guard h7 present epoch=9"),
-    ("record_guard_certificate", "guard h7 present certificate=hv-a epoch=9"),
-    ("turn_tunnel_keys", "keys 00112233445566778899aabbccddeeff"),
-    ("turn_tunnel_keys_first", "keys 00112233445566778899aabbccddeeff first"),
-    ("create_network_encrypted", "network n9 p1 encrypted=yes"),
-    ("update_network_encrypted", "update n1 encrypted=no"),
-    ("create_network_certified", "network n9 p1 encrypted=yes by=certificates"),
-    ("update_network_certified", "update n1 by=certificates"),
-    ("report_divergence", "diverged c3 epoch=9 index=812"),
-    ("correct_clock", "correct-clock 1700000000000 epoch=9"),
-    ("change_settings", "settings bfd=100 mode=read-only"),
-    ("change_settings_measure_paths", "settings measure-paths=false"),
-    ("change_settings_set_max_revalidator", "settings set-max-revalidator=false"),
-    ("change_settings_auto_extend", "settings auto-extend=true"),
-    ("extend_network", "extend 7 pool=2 transport=xenbr1 epoch=3"),
-    ("change_settings_least", "settings"),
-    ("raise_level", "level 2"),
-    ("reseal_secrets", "reseal 00ff 1:00>00ff:22"),
-    ("move_center", "move n1 p1/a"),
-    ("move_pool_center", "move-pool n1 p2"),
-    ("create_network_fast", "network n9 p1 resilience=dual detection=fast"),
-    ("update_network_normal", "update n1 detection=normal"),
-    (
-        "adopt_topology_moving",
-        "adopt epoch=3 based=9 n1:vni=7:p1=h1+h2~h2>h3:p2=h4+h5~h4/standby:center=p1:next=p2~:cause=moved:evidence=no-BFD",
-    ),
-    (
-        "adopt_topology_announced",
-        "adopt epoch=3 based=9 n1:vni=7:p1=h1+h2:p2=h4+h5~h4/announced>h5:center=p1:next=p2~~:cause=moved",
-    ),
-    ("change_members_invite", "invite c4 10.0.0.4:7400 replaces=c2"),
-    ("change_members_learner", "invite c4 [fd00::4]:7400 learner"),
-    ("change_members_join", "join c4"),
-    ("change_members_retire", "retire c2"),
-    ("change_members_drain", "drain-node c1"),
-    ("change_members_undrain", "undrain-node c1"),
-    ("change_members_renew", "renew c3 10.0.0.3:7400"),
-    ("change_members_readmit", "readmit c3 0000000000000000000000000000c0de"),
-    ("restore_state", "restore c1 c2"),
-    ("recover_cluster", "recover c1 c2 c3"),
-    ("delete_network", "delete n1"),
-    ("restore_network", "undelete n1"),
-    ("rename_network", "rename n1 n2"),
-    ("rename_host", "rename-host p1/a b"),
-    ("rename_pool", "rename-pool p1 p2"),
-    (
-        "record_seen_rules",
-        r#"json {"record_seen":{"epoch":1,"answered":[],"closed":{},"rules":{"7":{"revision":9,"hosts":[1]}}}}"#,
-    ),
-    (
-        "bind_gateway",
-        r#"json {"bind_gateway":{"network":7,"epoch":9,"gateway":{"pool":"x","bridge":"xapi1","confirmed":{"tag":120,"uuid":"00000000-0000-0000-0000-000000000001","label":"Office"}}}}"#,
-    ),
-    (
-        "record_inventory_networks",
-        "inventory x9 epoch=3 a#1@10.0.0.1,ip:xapi1,nic:xenbr2:eno2 net=xapi1:Office:1:120",
-    ),
-    ("limit_bfd", r#"json {"limit_bfd":{"host":7,"epoch":9,"min_ms":300}}"#),
-    ("set_bfd_multiplier", r#"json {"set_bfd_multiplier":{"link":[1,2],"epoch":9,"multiplier":10}}"#),
-    ("set_bfd_secret", r#"json {"set_bfd_secret":{"secret":[7,7,7,7,7,7,7,7,7,7,7,7,7,7,7,7]}}"#),
-    (
-        "record_history_of_pools",
-        r#"json {"record_history":{"epoch":1,"report":{"number":1,"begun":[],"ended":[{"unreachable":1},{"unseen":1},{"apart":[1,2]}],"of_outages":[],"of_vms":[]}}}"#,
-    ),
-    ("record_seen", r#"json {"record_seen":{"epoch":1,"answered":[3],"closed":{"7":[1,2]}}}"#),
-    ("revoke_certificate", r#"json {"revoke_certificate":{"name":"bob","key_id":"ab"}}"#),
-    (
-        "issue_token",
-        r#"json {"issue_token":{"id":"cd","token":{"node":2,"expires":9000,"secret":"ef","used_by":null}}}"#,
-    ),
-    (
-        "record_certificate",
-        r#"json {"record_certificate":{"key_id":"ab","name":"node2","holder":{"node":2},"starts":1000,"ends":9000}}"#,
-    ),
-    (
-        "issue_token_person",
-        r#"json {"issue_token":{"id":"cd","token":{"node":null,"expires":9000,"secret":"ef","used_by":null,"person":{"key_id":"ab","name":"bob","holder":{"caller":"viewer"},"starts":1000,"ends":9000}}}}"#,
-    ),
-    ("record_denied_details", r#"json {"record_denied":{"method":"Write","subject":"x1","details":"{}"}}"#),
-    (
-        "change_webhook",
-        r#"json {"change_webhook":{"name":"chat","receiver":{"secret":{"key":"00ff","sealed":"ab"},"is_text":true}}}"#,
-    ),
-    (
-        "record_alarms",
-        r#"json {"record_alarms":{"epoch":1,"number":1,"open":{"x":{"since":5,"is_critical":true,"fields":{"a":"b"}},"y":null},"quorum_returned":7,"events":[{"kind":"k","fields":{"a":"b"},"text":"t"}]}}"#,
-    ),
-    (
-        "record_delivery",
-        r#"json {"record_delivery":{"epoch":1,"webhook":"chat","through":99,"missed":0,"error":"e"}}"#,
-    ),
-    ("silence_alarm", r#"json {"silence_alarm":{"alarm":"x","until":9000,"reason":"r"}}"#),
-    (
-        "change_webhook_critical",
-        r#"json {"change_webhook":{"name":"chat","receiver":{"secret":{"key":"00ff","sealed":"ab"},"is_text":true,"is_critical_only":true}}}"#,
-    ),
-    (
-        "record_alarms_absences",
-        r#"json {"record_alarms":{"epoch":1,"number":1,"open":{},"quorum_returned":null,"events":[],"ended_silences":{"x":9000},"absences":{"maintenance":{"host/p1/a":5},"empty_hosts":[1]}}}"#,
-    ),
-    ("use_token", r#"json {"use_token":{"id":"cd","attempt":"01","now":1000}}"#),
-    (
-        "record_history",
-        r#"json {"record_history":{"epoch":1,"report":{"number":1,"begun":[{"fault":{"link":[1,2]},"since":5,"vms":[]}],"ended":[{"lost":1},{"silent":1}],"of_outages":[{"kind":"k","fields":{"a":"b"},"text":"t"}],"of_vms":[]}}}"#,
-    ),
-    ("record_denied", "by=bob:viewer@fd00::9 denied Write"),
-    ("add_pool_for", "s1#1 by=alice:operator@10.0.0.9 pool p9"),
-    (
-        "batch",
-        r#"batch {"preconditions":{"cluster":{"version":"ab"},"pool/p9":"absent","host/p1/a":"exists"},
-        "steps":[{"resource":"pool/p9","operation":{"add_pool":{"name":"p9"}}}],
-        "identity":{"cluster_id":"00000000000000000000000000000009","timeline":1,"last_host_id":2,
-        "last_network_id":3,"hosts":{"p1/a":2},"networks":{"n1":{"id":3,"vni":7}}},"takes_over":true}"#,
-    ),
-    ("change_firewall", stories::FIREWALL_EDITS),
-    ("record_sickness", stories::SICKNESS),
-    ("record_lost_rules", stories::LOST_RULES),
-    ("change_firewall_extended", stories::EXTENDED_FIREWALL),
-    ("record_members", stories::FIREWALL_MEMBERS),
-    ("update_network_subnet", stories::SUBNET_CHANGE),
-    ("release_network", "release n1"),
-    ("forget_network", "forget-network n7 epoch=3"),
-    (
-        "adopt_networks",
-        "take n1 plugin=240 vni=7 encap=gre center=x2 one-star x1:10:xapi0:xenbr1:a x2:11:xapi3:xenbr0:b",
-    ),
-    ("adopt_networks_least", "take n1 x1:10:xapi0:xenbr1:a"),
-    ("adopt_topology", "adopt epoch=3 based=9 n1:vni=7:p1=h1+h2:p2=h4:center=p1:cause=removed n2:vni=8"),
-];
 
 #[test]
 fn commands_of_version_1_are_read_and_written_byte_for_byte() {
@@ -214,7 +46,12 @@ struct Kept {
     digest: &'static str,
 }
 
-const STATES: [Kept; 23] = [
+const STATES: [Kept; 24] = [
+    Kept {
+        file: "state_secured.json",
+        history: || model::World::of(&stories::SECURED.join("\n")).state,
+        digest: "a0893fcd282d97f8c36962b3e92a44ab00ad8723e85ba1ffde92e0e95a14767b",
+    },
     Kept {
         file: "state_subnets.json",
         history: || model::World::of(&stories::SUBNETS.join("\n")).state,
@@ -419,7 +256,7 @@ fn what_only_a_newer_version_knows_is_refused_by_name() {
         (
             decode_command(br#"{"version":1,"value":{"at":1,"operation":{"raise_level":{"level":9}}}}"#)
                 .unwrap_err(),
-            "feature level 9 is not one that this version understands; expected 1 to 7",
+            "feature level 9 is not one that this version understands; expected 1 to 8",
         ),
         (
             decode_command(br#"{"version":1,"value":{"at":1,"operation":{"grow_wings":{"pairs":2}}}}"#)

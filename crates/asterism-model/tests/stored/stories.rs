@@ -375,6 +375,16 @@ pub const SUBNETS: &[&str] = &[
     "firewall n1 assigned=true\ndelete n3",
 ];
 
+pub const HOST_ACCESS: &str = r#"json {"record_host_access":{"epoch":1,"keys":{"1":{"own":"0202020202020202020202020202020202020202020202020202020202020202","issuer":"0101010101010101010101010101010101010101010101010101010101010101"}},"refusing":["0101010101010101010101010101010101010101010101010101010101010101",[1]]}}"#;
+
+/// What level 8 adds to hosts and firewalls.
+pub const SECURED: &[&str] = &[
+    "@1000 init lab id=42364\nclaim c1\nlevel 7\npool p1\nhost p1/a 10.0.0.1\nnetwork n1 p1",
+    "firewall n1 mode=enforce\nlevel 8\nretire c2",
+    r#"json {"replace_host_ca":{"authority":"0101010101010101010101010101010101010101010101010101010101010101","secret":{"key":"00ff","sealed":"ab"}}}"#,
+    HOST_ACCESS,
+];
+
 /// What level 7 adds to firewalls and names.
 pub const RENAMED: &str = r#"
     @1000 init lab id=42362

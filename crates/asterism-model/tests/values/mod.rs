@@ -15,6 +15,7 @@ mod network;
 mod ovs_version;
 mod pasted;
 mod pool_objects;
+mod secret_keys;
 mod shared;
 mod state_version;
 mod target;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use asterism_model::{NetworkId, Vni};
+use asterism_model::{NetworkId, NetworkState, Vni};
 
 /// The first VNI for new networks if other software chooses its keys in flows (OVN, Neutron, Antrea), so that
 /// the keys in use are unknown. Such software counts from 1, and this number is far above. With VXLAN, OVN
@@ -19,12 +19,27 @@ pub const TEMPORARY_STARS: u32 = 0xd0_0000;
 /// directions.
 pub const DIRECTED: [u32; 2] = [0xb0_0000, 0xc0_0000];
 
-/// The VNI of a network: the number of its id, or the next free one, counted from `first`. Ids are never
-/// reused, so a VNI is reused only after millions of networks. A host that missed the deletion of a network
-/// still has its tunnels, and must not find another network under their VNI.
-pub fn allocate(network: NetworkId, first: u32, taken: &BTreeSet<Vni>) -> Option<Vni> {
+/// The ranges of networks' own secret keys: all from [`BESIDE_FLOWS`] on that have no other use.
+const SECRET: [u32; 5] = [BESIDE_FLOWS, 0x80_0000, 0x90_0000, 0xe0_0000, 0xf0_0000];
+
+/// A network's own VNI. Without a secret, it is counted from `first`.
+pub fn own(state: &NetworkState, network: NetworkId, first: u32, taken: &BTreeSet<Vni>) -> Option<Vni> {
+    let range = state.secret_key(network).map(|key| SECRET[key.choice as usize % SECRET.len()]);
+    in_range(state, network, range.unwrap_or(first), taken)
+}
+
+/// A VNI for a network in the range that begins at `first`. All keys of a network have the same low bits, by
+/// which the guard of an encrypted network knows both directions of a tunnel.
+pub fn in_range(state: &NetworkState, network: NetworkId, first: u32, taken: &BTreeSet<Vni>) -> Option<Vni> {
+    allocate(state.secret_key(network).map_or(network, |key| NetworkId(key.number + 1)), first, taken)
+}
+
+/// The VNI of a network's number, or the next free one, counted from `first`. Numbers are never reused, so a
+/// VNI is reused only after a million networks. A host that missed the deletion of a network still has its
+/// tunnels, and must not find another network under their VNI.
+fn allocate(number: NetworkId, first: u32, taken: &BTreeSet<Vni>) -> Option<Vni> {
     let width = Vni::MAX.get();
-    let start = (network.0.saturating_sub(1) + first.saturating_sub(1)) % width;
+    let start = (number.0.saturating_sub(1) + first.saturating_sub(1)) % width;
     (0..width).filter_map(|step| Vni::new((start + step) % width + 1)).find(|vni| !taken.contains(vni))
 }
 

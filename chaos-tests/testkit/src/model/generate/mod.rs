@@ -443,6 +443,7 @@ fn host_change() -> impl Strategy<Value = HostChange> {
         option::weighted(0.1, transport()),
     )
         .prop_map(|(ovsdb, set_transports, removed)| HostChange {
+            has_new_key: false,
             ovsdb,
             set_transports,
             remove_transports: removed.into_iter().collect(),

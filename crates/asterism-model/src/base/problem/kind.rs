@@ -153,6 +153,7 @@ kinds! {
     CertificateExpires: Certs;
     CertificateNotLoaded: Certs;
     KeyExposed: Certs;
+    HostsObeyOthers: Certs;
     WrongClock: Clock;
     DiskFull: Disk;
     BackupOverdue: Backups;

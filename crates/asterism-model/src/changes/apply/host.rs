@@ -312,6 +312,7 @@ impl NetworkState {
             let (label, pool) = (self.host_ref(host), host.pool);
             self.hosts.remove(&id);
             self.sickness.remove(&id);
+            self.forget_machine(id);
             self.remove_preferences_for(id);
             self.raise_revision();
             self.record_event(EventKind::HostForgotten { pool: label.pool, host: label.host });

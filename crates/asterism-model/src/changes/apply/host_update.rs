@@ -48,7 +48,9 @@ impl NetworkState {
             let outside = outside.unwrap_or(known.and_then(|known| known.outside));
             host.transports.insert(name.clone(), Transport { address, mtu, outside });
         }
-        let changes = changes(before, &host);
+        let mut changes = changes(before, &host);
+        let forgets_key = change.has_new_key && self.host_access.keys.contains_key(&id);
+        changes.extend(forgets_key.then(|| "key forgotten".to_owned()));
         if changes.is_empty() {
             return Ok(Effect::Done);
         }
@@ -57,10 +59,13 @@ impl NetworkState {
         self.check_fit_of_newcomer(&host)?;
         host.revision = self.raise_revision();
         self.hosts.insert(id, host);
+        if forgets_key {
+            self.forget_machine(id);
+        }
         self.record_event(EventKind::HostUpdated {
             pool: label.pool.clone(),
             host: label.host.clone(),
-            changes,
+            changes: changes.join(", "),
         });
         Ok(Effect::Done)
     }
@@ -75,7 +80,7 @@ fn not_on_host(label: &HostRef, host: &Host, transport: &TransportName) -> Refus
 }
 
 /// The old and new values, for the event. This text is replicated state and must not change.
-fn changes(before: &Host, after: &Host) -> String {
+fn changes(before: &Host, after: &Host) -> Vec<String> {
     let mut changes = Vec::new();
     if before.ovsdb != after.ovsdb {
         changes.push(format!("OVSDB {} -> {}", before.ovsdb, after.ovsdb));
@@ -98,5 +103,5 @@ fn changes(before: &Host, after: &Host) -> String {
     for (name, is) in after.transports.iter().filter(|(name, _)| !before.transports.contains_key(*name)) {
         changes.push(format!("transport {name} {} with MTU {} added", is.address, is.mtu));
     }
-    changes.join(", ")
+    changes
 }

@@ -23,6 +23,7 @@ mod firewall;
 mod fit;
 mod gateway;
 mod host;
+mod host_access;
 mod host_update;
 mod identity;
 mod inventory;
@@ -245,6 +246,8 @@ impl NetworkState {
             Operation::MovePoolCenter { network, pool } => self.move_pool_center(network, pool),
             Operation::RecordCertificate(certificate) => Ok(self.record_certificate(certificate)),
             Operation::RevokeCertificate { name, key_id } => self.revoke_certificate(name, key_id),
+            Operation::ReplaceHostCa(replacement) => Ok(self.replace_host_ca(replacement)),
+            Operation::RecordHostAccess(report) => self.record_host_access(report),
             Operation::IssueToken { id, token } => self.issue_token(id, token),
             Operation::UseToken { id, attempt, now } => Ok(self.use_token(id, attempt, *now)),
             Operation::RecordHistory { epoch, report } => {

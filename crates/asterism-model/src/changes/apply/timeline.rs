@@ -12,7 +12,7 @@ use crate::{
     base::id::{HostId, NodeId, PoolId},
     state::{
         NetworkState, Timestamp,
-        cluster::level::FeatureLevel,
+        cluster::{level::FeatureLevel, restore_point::RestorePoint},
         pools::{
             pool::{Host, Pool, Standing},
             xapi::Management,
@@ -73,6 +73,7 @@ impl NetworkState {
         let epoch = first_epoch_of_next_timeline(self.epoch.max(old.epoch))?;
         let taken_at = old.clock;
         let current = std::mem::replace(self, old.clone().for_restore());
+        self.restored = current.restore_point_after(old, epoch / EPOCHS_PER_TIMELINE);
         // Only a new cluster takes the backup's webhooks: a URL that was removed must not return.
         if !current.is_unused() || !current.webhooks.is_empty() {
             self.webhooks = current.webhooks;
@@ -109,8 +110,22 @@ impl NetworkState {
         let revision = self.raise_revision();
         let (pools, hosts) = (current.pools.values().cloned(), current.hosts.values().cloned());
         self.let_newcomers_leave(pools, hosts, revision);
+        self.keep_host_access(&current.host_access);
         self.begin_timeline(epoch, TimelineCause::Restored { taken_at });
         Ok(Effect::Done)
+    }
+
+    /// What hosts are compared with after `backup` has replaced this state, and begun `timeline`.
+    fn restore_point_after(&self, backup: &Self, timeline: u64) -> Option<RestorePoint> {
+        match self.restored {
+            _ if self.level < FeatureLevel::HELD_RESTORES => None,
+            // Another backup of the former machines.
+            Some(first) if backup.timeline() < first.timeline => {
+                Some(RestorePoint::of(backup, first.timeline))
+            }
+            None if self.is_unused() => Some(RestorePoint::of(backup, timeline)),
+            kept => kept,
+        }
     }
 
     /// The state with which `asterismd recover` starts a cluster. The recovery does not pass through the log.
@@ -135,7 +150,10 @@ impl NetworkState {
     pub(super) fn recover(&mut self, survivor: NodeId, lost: &BTreeSet<NodeId>) -> ApplyResult {
         let epoch = first_epoch_of_next_timeline(self.epoch)?;
         self.epoch_holder = None;
-        self.membership.retire_lost(lost.iter().copied().filter(|node| *node != survivor));
+        // The controllers that a restored cluster has just invited are no part of what it gives up.
+        if self.restored.take().is_none() || !lost.is_empty() {
+            self.membership.retire_lost(lost.iter().copied().filter(|node| *node != survivor));
+        }
         self.raise_revision();
         self.begin_timeline(epoch, TimelineCause::Recovered { survivor });
         Ok(Effect::Done)

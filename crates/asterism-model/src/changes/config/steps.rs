@@ -191,6 +191,7 @@ impl StepCollector<'_> {
             return Ok(());
         };
         let change = HostChange {
+            has_new_key: false,
             ovsdb: changed(&current.ovsdb, &ovsdb),
             set_transports: transports
                 .filter(|(name, transport)| current.transports.get(name) != Some(transport))

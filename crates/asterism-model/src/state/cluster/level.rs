@@ -166,6 +166,7 @@ features! {
     7 as UNSEEN_RULES, "stricter rules that stay pending under a new leader", |operation| matches!(operation, Operation::RecordSeen(seen) if !seen.rules.is_empty());
     7 as SUBNETS, "subnets, which give VMs their addresses", is_about_subnets;
     8 as CUT_LISTS, "marking an incomplete list of a host's VMs", has_cut_list;
+    8 as HOST_ACCESS, "replacing the hosts' CA, and knowing hosts by their keys", is_about_host_access;
 
     // No operation needs the rest. An older leader would remove these settings from the hosts' tunnels.
     3 as GUESTS_BFD, "BFD between guests", |_| false;
@@ -185,6 +186,8 @@ features! {
     6 as SHARED_GATEWAYS, "gateways on shared tunnels", |_| false;
     7 as NEW_HOSTS_AFTER_RESTORE, "remembering after a restore which hosts have never answered", |_| false;
     5 as KEPT_DRAINS, "hosts that stay drained when their removal is undone", |_| false;
+    8 as SECRET_KEYS, "keys of tunnels that can't be guessed", |_| false;
+    8 as HELD_RESTORES, "waiting for the operator after a restore onto new machines", |_| false;
     8 as SAFE_FIREWALLS, "firewalls that fail closed, and protection of VMs' addresses", |_| false;
 }
 
@@ -194,6 +197,11 @@ fn is_about_pool_links(operation: &Operation) -> bool {
         return faults.any(|fault| fault.is_about_pools());
     }
     matches!(operation, Operation::SetBfdMultiplier { .. })
+}
+
+fn is_about_host_access(operation: &Operation) -> bool {
+    matches!(operation, Operation::ReplaceHostCa(_) | Operation::RecordHostAccess(_))
+        || matches!(operation, Operation::UpdateHost { change, .. } if change.has_new_key)
 }
 
 fn has_cut_list(operation: &Operation) -> bool {

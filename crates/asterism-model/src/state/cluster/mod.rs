@@ -3,8 +3,10 @@
 pub mod access;
 pub mod caller;
 pub mod clocks;
+pub mod host_access;
 pub mod level;
 pub mod membership;
+pub mod restore_point;
 pub mod secret;
 pub mod session;
 pub mod settings;

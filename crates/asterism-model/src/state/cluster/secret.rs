@@ -37,6 +37,8 @@ pub enum SecretOwner {
     Tunnels,
     /// The URL of a webhook.
     Webhook,
+    /// The key that controllers show to hosts.
+    Hosts,
 }
 
 impl SecretOwner {
@@ -49,6 +51,7 @@ impl SecretOwner {
             Self::XapiPassword(pool) => pool.0.to_be_bytes().to_vec(),
             Self::Tunnels => b"tunnels of encrypted networks\0".to_vec(),
             Self::Webhook => b"the URL of a webhook\0".to_vec(),
+            Self::Hosts => b"the key toward hosts\0".to_vec(),
         }
     }
 }
@@ -71,7 +74,9 @@ impl NetworkState {
         let pools = self.pools.values().filter_map(|pool| pool.xapi());
         let passwords = pools.map(|xapi| (SecretOwner::XapiPassword(xapi.uuid), &xapi.access.password));
         let urls = self.webhooks.values().map(|it| (SecretOwner::Webhook, &it.receiver.secret));
-        passwords.chain(urls).chain(self.tunnel_secret.as_ref().map(|secret| (SecretOwner::Tunnels, secret)))
+        let tunnels = self.tunnel_secret.as_ref().map(|secret| (SecretOwner::Tunnels, secret));
+        let hosts = self.host_access.replacement.as_ref().map(|it| (SecretOwner::Hosts, &it.secret));
+        passwords.chain(urls).chain(tunnels).chain(hosts)
     }
 
     pub(crate) fn secrets_mut(&mut self) -> impl Iterator<Item = &mut SealedSecret> {
@@ -80,6 +85,11 @@ impl NetworkState {
             Management::Static => None,
         });
         let urls = self.webhooks.values_mut().map(|it| &mut it.receiver.secret);
-        pools.map(|xapi| &mut xapi.access.password).chain(urls).chain(self.tunnel_secret.as_mut())
+        let hosts = self.host_access.replacement.as_mut().map(|it| &mut it.secret);
+        pools
+            .map(|xapi| &mut xapi.access.password)
+            .chain(urls)
+            .chain(self.tunnel_secret.as_mut())
+            .chain(hosts)
     }
 }

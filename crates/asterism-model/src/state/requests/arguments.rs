@@ -63,6 +63,9 @@ pub struct HostChange {
     pub set_transports: BTreeMap<TransportName, TransportChange>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remove_transports: Vec<TransportName>,
+    /// Whether the next machine that answers counts as the host, whichever key it has.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub has_new_key: bool,
 }
 
 /// The changes of a transport; absent fields stay as they are. A new transport needs an address; its MTU is

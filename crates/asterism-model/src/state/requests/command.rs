@@ -303,6 +303,8 @@ pub enum Operation {
         name: String,
         key_id: String,
     },
+    ReplaceHostCa(crate::state::cluster::host_access::HostCaReplacement),
+    RecordHostAccess(crate::state::cluster::host_access::HostAccessReport),
     IssueToken {
         id: String,
         token: StoredToken,

@@ -221,7 +221,7 @@ impl<'a> Planner<'a> {
     fn choose_vni(&mut self, network: &PrivateNetwork, before: Option<&Topology>) -> Option<Vni> {
         let fixed = before.map(|topology| topology.vni).or(network.requested_vni);
         let vni = fixed.or_else(|| {
-            vni::allocate(network.vni_number.unwrap_or(network.id), self.first_vni, &self.taken_vnis)
+            vni::own(self.state, network.vni_number.unwrap_or(network.id), self.first_vni, &self.taken_vnis)
         })?;
         self.taken_vnis.insert(vni);
         Some(vni)

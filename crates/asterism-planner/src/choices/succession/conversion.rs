@@ -36,7 +36,7 @@ impl Succession<'_> {
     pub fn step_conversion(&self, taken: &BTreeSet<Vni>) -> Step<Option<Converted>> {
         let (wiring, temporary_vni) = (self.topology.wiring, self.topology.temporary_vni);
         let switch = |wiring, first, wait| {
-            let Some(temporary) = vni::allocate(self.network.id, first, taken) else {
+            let Some(temporary) = vni::in_range(self.members.state(), self.network.id, first, taken) else {
                 return Step {
                     findings: vec![Finding::NoVni { network: self.network.id }],
                     ..Step::to(None)

@@ -29,7 +29,7 @@ impl Succession<'_> {
         if let Some(wait) = self.wait_for_silent_host().filter(|_| is_in_use) {
             return Step { findings: vec![self.waiting(Motion::Keys, wait)], ..Step::to(current) };
         }
-        match vni::DIRECTED.map(|first| vni::allocate(network, first, taken)) {
+        match vni::DIRECTED.map(|first| vni::in_range(self.members.state(), network, first, taken)) {
             _ if !is_wanted => Step::to(None),
             [Some(up), Some(down)] if up != down => Step::to(Some(DirectedKeys { up, down })),
             _ => Step { findings: vec![Finding::NoVni { network }], ..Step::to(None) },

@@ -78,7 +78,7 @@ impl LostChanges {
         if version.is_some() && self.contained_versions.get(&host) == version.as_ref() {
             return;
         }
-        let lacked = version.filter(|version| state.lacks(version));
+        let lacked = version.filter(|version| state.lacks_changes_on_host(version));
         self.note(host, lacked, leadership);
         match version.filter(|_| lacked.is_none()) {
             Some(version) => drop(self.contained_versions.insert(host, version)),

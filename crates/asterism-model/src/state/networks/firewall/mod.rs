@@ -84,8 +84,9 @@ pub struct Firewall {
     pub members: Shared<BTreeMap<Mac, Member>>,
     /// Whether a leader has recorded the members. Until then, rules that name VMs would match none.
     pub is_ready: bool,
-    /// Whether the flows of [feature level 8](crate::FeatureLevel::SAFE_FIREWALLS) apply. A `deny` of a prefix
-    /// then matches VMs too, guests can't claim each other's addresses, and new connections have a limit.
+    /// Whether the flows of [feature level 8](crate::FeatureLevel::SAFE_FIREWALLS) apply. A `deny` of a
+    /// prefix then matches VMs too, guests can't claim each other's addresses, and new connections have a
+    /// limit.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_hardened: bool,
     /// With [`Policy::assigned_addresses`] and a subnet, the address of each member; 0.0.0.0 if it has none.

@@ -70,7 +70,7 @@ impl Fleet {
     pub async fn start(size: Size) -> Result<Self> {
         let tls = r#"ovsdb.tls = { cert = "ovsdb.pem", key = "ovsdb.key", ca = "ca.pem" }"#;
         let mut cluster = Cluster::prepare(&NODES, tls);
-        let files = [("certificate", CERTIFICATE), ("private-key", KEY), ("ca-cert", "ca.pem")];
+        let files = [("certificate", CERTIFICATE), ("private-key", KEY), ("ca-cert", "ovsdb-ca.pem")];
         let options =
             files.map(|(option, file)| format!("--{option}={}", cluster.dir().join(file).display()));
         let servers = Vec::from_iter((0..size.hosts()).map(|_| Server::start_tls(options.to_vec())));

@@ -3,10 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
-use asterism_pki::{Authority, Certificate, PkiError, Subject, files};
+use asterism_pki::{Authority, Certificate, Issued, PkiError, Subject, files};
 use clap::Args;
 
 use crate::{
+    clock::now,
     connection::ConnectionArgs,
     exit::{Problem, usage},
     output,
@@ -82,14 +83,31 @@ pub fn open(dir: &Path, subject: &Subject) -> Result<Authority> {
     })
 }
 
-/// Warns if one CA signs for both people and the connections to hosts.
-pub fn warn_if_hosts_trust_all(dir: &Path) {
-    if files::authority_of(dir, &Subject::Ovsdb) == files::AUTHORITY {
-        output::notice(
-            "warning: hosts that trust this CA accept all of its certificates, even a viewer's or a revoked one; \
-            see CERTIFICATES: A separate CA for hosts",
-        );
+/// Issues a certificate. That toward hosts is followed by its CA, and by the links to the CAs before that.
+pub fn issue(dir: &Path, authority: &Authority, subject: &Subject, days: i64) -> Result<Issued> {
+    let mut issued = authority.issue(subject, now(), days).map_err(problem)?;
+    if *subject == Subject::Ovsdb {
+        let former = files::read_certificates(&files::certificate_path(dir, &subject.common_name()));
+        let links = former.iter().flatten().skip(1).filter(|it| !it.is_signed_by(it));
+        issued.certificate_pem.extend(links.map(Certificate::to_pem));
+        issued.certificate_pem += authority.certificate_pem();
     }
+    Ok(issued)
+}
+
+/// The file of the CA that hosts must trust. Open vSwitch obeys all its certificates, so it must sign nothing
+/// for people.
+pub fn for_hosts(dir: &Path) -> Result<PathBuf> {
+    let path = files::certificate_path(dir, files::OVSDB_AUTHORITY);
+    if path.exists() {
+        return Ok(path);
+    }
+    Err(Problem::Certificate(format!(
+        "{} is missing, and a host that trusts the cluster's CA would obey even a viewer; first run \
+        `asterctl pki replace-host-ca`",
+        path.display()
+    ))
+    .into())
 }
 
 pub fn read(dir: &Path, name: &str) -> Result<Certificate> {
@@ -122,6 +140,7 @@ pub fn problem(error: PkiError) -> anyhow::Error {
         | PkiError::NoAuthority
         | PkiError::MayNotSign { .. }
         | PkiError::AuthorityEnded
+        | PkiError::NoSuccessor
         | PkiError::Exists { .. }
         | PkiError::Exposed { .. }
         | PkiError::Io { .. } => Problem::Certificate(text).into(),

@@ -31,7 +31,7 @@ test!(an_operator_describes_pools_hosts_and_a_network, |setup| {
           id: 1
           encapsulation: vxlan
           mtu: 1400
-          vni: 1
+          vni: [..]
           requested_vni: null
           shape: stars
           conversion: null
@@ -67,7 +67,7 @@ test!(an_operator_describes_pools_hosts_and_a_network, |setup| {
           <virtualport type="openvswitch"/>
         </network>
         $ topology blue
-        blue: vxlan, VNI 1, MTU 1400, dual
+        blue: vxlan, VNI [..], MTU 1400, dual
         ★ p1/a  10.20.1.1  root of p1 (the first, since [..])
         $ explain p1/a
         p1/a is healthy

@@ -38,7 +38,7 @@ test!(commands_set_and_remove_all_that_the_manuals_file_has, |setup| {
     change(&setup, "set blue --mode audit");
     let empty = setup.ok("export");
     for words in [
-        "set blue --mode enforce --default deny --fail open --router vm:gw",
+        "set blue --mode enforce --default deny --fail closed --router vm:gw",
         "addresses blue vm:db1 192.168.7.2",
         "group blue web tag:web",
         "group blue db vm:db1 mac:52:54:00:00:00:07",
@@ -57,7 +57,7 @@ test!(commands_set_and_remove_all_that_the_manuals_file_has, |setup| {
         $ firewall show blue
         network:        blue
         mode:           off (all traffic passes, and nothing is recorded)
-        fail:           open
+        fail:           closed
         routers:        vm:gw
         matches no VM:  vm:gw, tag:web, mac:52:54:00:00:00:07
 
@@ -116,18 +116,19 @@ test!(previews_warn_and_traces_name_the_rule, |setup| {
         ~ network/blue
             firewall.mode: (none) -> enforce
             firewall.default: (none) -> deny
-            firewall.fail: (none) -> open
+            firewall.fail: (none) -> closed
             ! traffic pauses for up to 3 s while the tunnels move to another bridge: bare on p1/a, db1 on p1/a, web1 on p1/a
             ! the rules are enforced without an audit, so it is unknown what they refuse: bare on p1/a, db1 on p1/a, web1 on p1/a
             ! VMs are cut off whose port has no attached-mac, or the MAC address of another VM: bare on p1/a
         0 to create, 1 to change, 0 to remove (dry run)
         exit 10
         $ firewall allow blue sql --from vm:web1 --to vm:dbl tcp/5432 --wait committed
-        network blue: rule sql is `allow from vm:web1 to vm:dbl tcp/5432` (committed, revision [..])
-        ! warning: network/blue: traffic pauses for up to 3 s while the tunnels move to another bridge: bare on p1/a, db1 on p1/a, web1 on p1/a
-        ! warning: network/blue: the new firewall is in mode audit: all traffic passes until the mode is enforce
-        ! warning: network/blue: no VM of this network matches vm:dbl
+        ! asterctl: firewall of network `blue`: no mode is chosen, so this would have no effect; first run `asterctl firewall set blue --mode MODE` with audit, enforce or off
+        exit 3
     "#]]);
+    assert!(change(&setup, "set blue --mode audit").contains("traffic pauses for up to 3 s"));
+    let mistyped = change(&setup, "allow blue sql --from vm:web1 --to vm:dbl tcp/5432");
+    assert!(mistyped.contains("no VM of this network matches vm:dbl"), "{mistyped}");
     until_members_are_known(&mut setup).await;
     assert!(!change(&setup, "allow blue sql --from vm:web1 --to vm:db1 tcp/5432").contains("warning"));
     // The exit code also depends on the missing switch.
@@ -146,7 +147,7 @@ test!(previews_warn_and_traces_name_the_rule, |setup| {
     traced("web1 db1 tcp/5432 --from-address 10.0.0.2", "the sender may not use this address");
     traced("bare db1", "it has no attached-mac");
     assert!(setup.exits(9, "trace db1 web1 tcp/5432 -o json").contains("firewall_refuses"));
-    assert!(setup.ok("network show blue").contains("enforce, 1 rule, default deny, fail open"));
+    assert!(setup.ok("network show blue").contains("enforce, 1 rule, default deny, fail closed"));
     assert!(setup.ok("network list").contains("enforce"));
 
     for words in ["remove blue sql", "deny blue all --before sql", "set blue --mode audit", "delete blue"] {
@@ -159,7 +160,7 @@ test!(previews_warn_and_traces_name_the_rule, |setup| {
 test!(doubtful_rules_are_named_and_an_export_undoes_all, |setup| {
     network(&mut setup).await;
     let without = setup.ok("export");
-    change(&setup, "set blue --limits on --max-macs 8 --exempt vm:db1");
+    change(&setup, "set blue --mode audit --limits on --max-macs 8 --exempt vm:db1");
     until_members_are_known(&mut setup).await;
     change(&setup, "set blue --limits on --max-broadcasts 50");
     change(&setup, "macs blue vm:web1 00:00:5e:00:01:07");
@@ -177,7 +178,6 @@ test!(doubtful_rules_are_named_and_an_export_undoes_all, |setup| {
         $ firewall deny blue ban --from 10.0.0.3 --to ip:10.0.0.1 gre --wait committed
         network blue: rule ban is `deny from 10.0.0.3 to ip:10.0.0.1 gre` (committed, revision [..])
         ! warning: network/blue: an earlier rule takes traffic from ban (behind vrrp); the first match counts, and `--before` moves a rule
-        ! warning: network/blue: 10.0.0.3 can't match VMs without `addresses` (db1, web1); to match any packet by its address, write ip:10.0.0.3
         $ firewall set blue --limits on --max-macs 0
         ! asterctl: firewall of network `blue`: limits.max_macs: 0 is not valid; expected 1 to 4096
         exit 3
@@ -189,7 +189,7 @@ test!(doubtful_rules_are_named_and_an_export_undoes_all, |setup| {
     for part in ["50 broadcasts a second, 8 MAC addresses", "vm:db1", "00:00:5e:00:01:07"] {
         assert!(shown.contains(part), "{shown}");
     }
-    change(&setup, "set blue --mode enforce");
+    change(&setup, "set blue --mode enforce --fail open");
     let deletion = setup.run("network delete blue --dry-run");
     assert!(String::from_utf8([deletion.stdout, deletion.stderr].concat()).unwrap().contains("unfiltered"));
 
@@ -227,7 +227,7 @@ test!(each_kind_of_change_warns_of_what_it_opens_without_saying_so, |setup| {
     change(&setup, "addresses blue vm:db1 --remove --yes");
     let pinned = change(&setup, "addresses blue vm:db1 192.168.7.2 --yes");
     assert!(!pinned.contains("become allowed"), "{pinned}");
-    assert!(change(&setup, "set blue --limits on").contains("`ovs-ctl restart`"));
+    assert!(change(&setup, "set blue --fail open --yes").contains("unfiltered"));
 });
 
 test!(a_file_beyond_a_limit_is_refused_at_the_first_entry_too_many, |setup| {

@@ -290,6 +290,41 @@ async fn slow_init_restores_a_backup_onto_new_machines() {
     all.exits(1, "find c5 c6 | grep ca.key", "");
 }
 
+#[tokio::test]
+async fn a_new_ca_for_hosts_locks_a_removed_controller_out_and_a_new_key_of_a_host_is_refused() {
+    let (mut all, tokens) = Machines::init(false).await;
+    all.join_all(&tokens).await;
+    let pool = pool::pool(92, 1);
+    let host = all.add_pools(&pool);
+    all.program(1).await;
+    let as_removed =
+        format!("cd c3/certificates; ovsdb-client -p ovsdb.key -c ovsdb.pem -C ca.pem list-dbs ssl:{host}");
+    all.replace(3, 4).await;
+    all.eventually("asterctl check certs | grep 'removed controllers: 3'").await;
+
+    all.exits(10, "asterctl pki replace-host-ca --dry-run", "1 plain hosts");
+    // A host may miss a replacement.
+    for _ in 0..2 {
+        all.exits(0, "asterctl pki replace-host-ca", "asterctl host prepare p1/a");
+    }
+    let authority = all.ok("cat .config/asterism/stars/ovsdb-ca.pem");
+    until_true("the pool has the new CA", || pool.certificates("h1").values().any(|it| *it == authority))
+        .await;
+    // The host still trusts the first CA, and accepts the new key.
+    all.restart_host();
+    all.program(2).await;
+    all.ok(&as_removed);
+    all.eventually("asterctl check certs | grep 'replaced CA: p1/a'").await;
+
+    // These files have a new key too, as after a reinstallation.
+    all.start_host();
+    all.exits(1, &as_removed, "");
+    all.eventually("asterctl host show p1/a | grep 'another key'").await;
+    all.ok("asterctl host update p1/a --new-key --wait committed");
+    all.program(3).await;
+    all.eventually("! asterctl check certs | grep p1/a").await;
+}
+
 /// Follows "Change the CA" in CERTIFICATES.md.
 #[tokio::test]
 async fn slow_a_cluster_gets_a_new_ca_after_the_admins_machine_is_lost() {
@@ -303,8 +338,6 @@ async fn slow_a_cluster_gets_a_new_ca_after_the_admins_machine_is_lost() {
     let (ip, endpoints) = (all.addresses[0].split_once(':').unwrap().0, all.addresses[..3].join(","));
     all.ok(&format!(
         "asterctl pki init --dir new --node 1={ip} --node 2={ip} --node 3={ip}
-        asterctl pki init --dir hosts
-        cp hosts/ca.pem new/ovsdb-ca.pem; cp hosts/ca.key new/ovsdb-ca.key; cp hosts/ovsdb.* new/; rm -r hosts
         cp c1/certificates/cluster.key new/
         for n in 1 2 3; do cat new/ca.pem >>c$n/certificates/ca.pem; done"
     ));

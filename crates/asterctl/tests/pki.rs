@@ -89,7 +89,7 @@ fn xen_orchestra_gets_a_certificate_in_its_own_form() {
     assert!(message.contains("xen-orchestra/client-cert.pem"), "{message}");
     let read = |name: &str| std::fs::read_to_string(dir.path().join("certificates").join(name)).unwrap();
     let authority = read("xen-orchestra/ca-cert.pem");
-    assert_eq!(authority, read("ca.pem"), "the hosts are told to trust the same");
+    assert_eq!(authority, read("ovsdb-ca.pem"), "the hosts are told to trust the same");
     assert!(read("xen-orchestra/client-key.pem").starts_with("-----BEGIN PRIVATE KEY-----"));
     let certificate = |text: &str| asterism_pki::Certificate::from_pem("it", text.as_bytes()).unwrap();
     let issued = certificate(&read("xen-orchestra/client-cert.pem"));

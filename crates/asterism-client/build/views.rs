@@ -56,7 +56,7 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("cluster", "ReplicaStatus", &[
         Time("started_at_ms certificate_ends_ms"),
         Hidden("feature_level secrets_keys vitals digests lost_changes other_history loss_unknown"),
-        Hidden("refusal duplicates times_deposed key_id"),
+        Hidden("refusal duplicates times_deposed key_id host_access"),
     ]),
     ("config_changes", "ResourceChange", &[Hidden("withdrawal")]),
     ("config_changes", "FieldChange", &[]),

@@ -16,10 +16,8 @@ fn a_shadowed_rule_and_a_prefix_that_misses_vms_are_named_once() {
         ("b allow vm:web vm:db tcp/22 icmp", None),
         ("b deny any any any", None),
         ("b deny vm:web vm:near tcp/22", None),
-        (
-            "b deny office any udp",
-            Some("10.9.0.0/16 can't match VMs without `addresses` (db, far, near, web)"),
-        ),
+        ("b deny office any udp", None),
+        ("b deny vm:web vm:near proto/51", Some("matches only IPv4")),
         ("b allow office any udp", None),
         ("b allow any outside any", None),
         ("b allow any 0.0.0.0/0 any", Some("write `outside`")),

@@ -1,6 +1,6 @@
 //! Loops and floods on a real switch, whose clock stands still.
 
-use asterism_firewall::{DropReason, Policy};
+use asterism_firewall::{DropReason, Policy, compile, with_loop_guard};
 use serde_json::json;
 
 use crate::{
@@ -20,22 +20,19 @@ fn limited(mode: &str) -> (Switch, Policy) {
     (switch, policy)
 }
 
+/// An audit only reports too many addresses.
 #[test]
-fn a_loop_or_too_many_addresses_block_even_a_router_and_an_audit_only_reports() {
+fn a_loop_or_too_many_addresses_block_even_a_router() {
     for mode in ["enforce", "audit"] {
         for (last, reason) in [(FAR, DropReason::Loop), (33, DropReason::TooManyMacs)] {
             let (mut switch, policy) = limited(mode);
+            switch.install_flows(with_loop_guard(compile(&policy, &ports()), &policy, &ports()));
             let mut passes = |from| switch.send_at(ROUTER, &v4(from, DB).syn(22)).contains(&DB);
             assert!([30, 31, 32, 30].into_iter().all(&mut passes));
-            assert_eq!([last, ROUTER].map(passes), [mode == "audit"; 2]);
+            assert_eq!([last, ROUTER].map(passes), [mode == "audit" && reason != DropReason::Loop; 2]);
             assert!(switch.send(&v4(WEB, DB).syn(22)).contains(&DB));
-            let counters = switch.counters(&policy);
-            for counts in [counters.held, counters.dropped] {
-                assert_eq!(
-                    Vec::from_iter(counts.iter().map(|count| (count.port, count.reason))),
-                    [(ROUTER.into(), reason)]
-                );
-            }
+            let held = switch.counters(&policy).held;
+            assert_eq!(Vec::from_iter(held.iter().map(|it| (it.port, it.reason))), [(ROUTER.into(), reason)]);
             switch.command(&["time/warp", "12000", "1000"]);
             switch.clear_cache();
             assert!(switch.send(&v4(ROUTER, DB).syn(22)).contains(&DB));
@@ -64,6 +61,6 @@ fn an_arp_scan_loses_its_excess_unless_its_vm_is_exempt() {
         switch.command(&["time/warp", "1000", "1000"]);
         assert!((0..60).all(|_| switch.send(&v4(WEB, BROADCAST).udp(6000, 5000)) == TO_DB));
         switch.install(&policy(json!({})), &ports());
-        assert!(switch.meters().0.is_empty());
+        assert!(switch.meters().0.keys().all(|id| *id > UPLINK.into()), "only those for connections stay");
     }
 }

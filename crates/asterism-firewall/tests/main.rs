@@ -7,6 +7,7 @@ mod changes;
 mod fixture;
 mod forgeries;
 mod frame;
+mod hardened;
 mod laws;
 mod limits;
 mod switch;

@@ -89,7 +89,10 @@ impl Switch {
 
     /// Keeps learned flows, and those that are right. The switch must then show exactly the table.
     pub fn install(&mut self, policy: &Policy, ports: &Ports) {
-        let mut flows = compile(policy, ports);
+        self.install_flows(compile(policy, ports));
+    }
+
+    pub fn install_flows(&mut self, mut flows: Vec<Flow>) {
         flows.retain(|flow| !(self.omits)(flow));
         let (mut mirror, meters) = (Mirror::default(), self.meters());
         mirror.want(flows);
@@ -99,6 +102,13 @@ impl Switch {
         self.ask(&meters.unused_by(mirror.table()));
         mirror.observe(&self.dump(None));
         assert!(mirror.difference().is_empty(), "{:?}", mirror.difference());
+    }
+
+    /// Makes all ports `protected`, as a firewall that fails closed has them.
+    pub fn seal(&self) {
+        for port in 1..=UPLINK {
+            self.server.vsctl(&["set", "port", &format!("p{port}"), "protected=true"]);
+        }
     }
 
     /// Removes all flows, connections and learned addresses.

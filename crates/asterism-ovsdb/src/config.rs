@@ -1,14 +1,28 @@
 //! What can be tuned about the session with a host.
 
-use std::time::Duration;
+use std::{fmt::Debug, sync::Arc, time::Duration};
+
+use asterism_model::{
+    HostId,
+    host_access::{HostKey, OtherKey},
+};
 
 use crate::{Admission, Backoff, codec::Limits, rpc::Liveness, tls::TlsConfig};
+
+/// Decides whether the machine that answers is the host, before a session reads or writes anything.
+pub trait KeyCheck: Debug + Send + Sync {
+    /// # Errors
+    /// The machine is another one.
+    fn admit(&self, host: HostId, key: HostKey) -> Result<(), OtherKey>;
+}
 
 /// Settings of one host's session.
 #[derive(Debug, Clone)]
 pub struct SessionConfig {
     /// Needed for `ssl:` endpoints, unused for others.
     pub tls: Option<TlsConfig>,
+    /// Without it, each certificate of the trusted CA counts as the host's.
+    pub key_check: Option<Arc<dyn KeyCheck>>,
     /// For dialling and for the TLS handshake, each.
     pub connect_deadline: Duration,
     /// For the schema and for the first picture, each. Longer than a call: a big host has megabytes to send.
@@ -28,6 +42,7 @@ impl Default for SessionConfig {
     fn default() -> Self {
         Self {
             tls: None,
+            key_check: None,
             connect_deadline: Duration::from_secs(5),
             picture_deadline: Duration::from_secs(30),
             call_deadline: Duration::from_secs(5),

@@ -13,8 +13,8 @@ use std::{
 };
 
 use asterism_deadline::timeout;
-use asterism_model::{CertificateFingerprint, OvsdbEndpoint};
-use asterism_pki::tls::TlsConnector;
+use asterism_model::{CertificateFingerprint, OvsdbEndpoint, host_access::HostKey};
+use asterism_pki::tls::{TlsConnector, host_key};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::{TcpStream, UnixStream},
@@ -47,6 +47,8 @@ pub struct Ends {
     pub local: Option<IpAddr>,
     /// The host's verified certificate; `None` without TLS.
     pub certificate: Option<CertificateFingerprint>,
+    /// The key in that certificate, if a CA vouches for it.
+    pub key: Option<HostKey>,
 }
 
 /// How to reach one host, checked.
@@ -201,7 +203,7 @@ impl Dialer {
         certificate: Option<CertificateFingerprint>,
     ) -> Result<Ends, ConnectError> {
         let local = stream.local_addr().map_err(|error| self.dial_error(error))?;
-        Ok(Ends { local: Some(local.ip().to_canonical()), certificate })
+        Ok(Ends { local: Some(local.ip().to_canonical()), certificate, key: None })
     }
 
     async fn within<T>(&self, dialling: impl Future<Output = io::Result<T>>) -> Result<T, ConnectError> {
@@ -253,7 +255,8 @@ impl Dialer {
         let verified =
             ended.map_err(|error| tls.explain(stream.ssl(), error)).and_then(|()| tls.verify(stream.ssl()));
         let ends = self.ends(stream.get_ref(), Some(verified.map_err(|error| self.tls_error(error))?))?;
-        Ok((Box::pin(stream), ends))
+        let key = host_key(stream.ssl());
+        Ok((Box::pin(stream), Ends { key, ..ends }))
     }
 
     async fn handshake_step<T>(&self, step: impl Future<Output = T>) -> Result<T, ConnectError> {

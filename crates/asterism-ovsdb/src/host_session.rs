@@ -93,6 +93,8 @@ pub enum SessionError {
         #[source]
         source: ConnectError,
     },
+    #[error(transparent)]
+    OtherKey(asterism_model::host_access::OtherKey),
     #[error("the OVSDB schema could not be fetched")]
     Fetch {
         #[source]

@@ -84,6 +84,7 @@ impl HostTask {
             let began = Instant::now();
             // The session would otherwise keep the room for this future.
             let connecting = Box::pin(connect(
+                self.host,
                 &self.callback,
                 &self.config,
                 &self.pictures,
@@ -140,6 +141,7 @@ async fn refusing<T>(
 }
 
 async fn connect(
+    host: HostId,
     callback: &Callback,
     config: &SessionConfig,
     pictures: &Pictures,
@@ -150,6 +152,9 @@ async fn connect(
     let dialling =
         dialer.dial_in_turn(&config.admission, urgency, || pictures.waiting(WaitingFor::Admission));
     let ((stream, ends), _reading) = dialling.await.map_err(|source| SessionError::Connect { source })?;
+    if let (Some(check), Some(key)) = (&config.key_check, ends.key) {
+        check.admit(host, key).map_err(SessionError::OtherKey)?;
+    }
     callback.ends.send_replace(Some(ends));
     let (session, notifications) =
         RpcSession::start(stream, "OVSDB", config.liveness, config.limits, activity);

@@ -60,7 +60,7 @@ pub use asterism_model::Backoff;
 pub use callback::Callback;
 pub use check::{CheckError, check};
 pub use codec::Limits;
-pub use config::SessionConfig;
+pub use config::{KeyCheck, SessionConfig};
 pub use connection::{ConnectError, DialerError};
 pub use fencing::FenceRefusal;
 pub use host_session::{

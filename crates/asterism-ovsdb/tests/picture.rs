@@ -75,13 +75,22 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
         ..interface("at1-2")
     };
     let guest = ObservedGuest { mtu: Some(1500), ..ObservedGuest::default() };
+    let own = asterism_model::barriers::HostPort {
+        port: uuid(server, "port", "ast1"),
+        is_declared: false,
+        is_blocked: false,
+    };
     let ours = ObservedBridge {
         name: "ast1".to_owned(),
         network: Some(NetworkId(1)),
         owner: BridgeOwner::Ours,
         datapath_type: "netdev".to_owned(),
         is_secure: false,
-        settings: asterism_model::BridgeSettings { forwards_bpdus: Some(false), ..Default::default() },
+        settings: asterism_model::BridgeSettings {
+            forwards_bpdus: Some(false),
+            host_ports: [("ast1".into(), own)].into(),
+            ..Default::default()
+        },
         own_interface: Some((uuid(server, "interface", "ast1"), Some(1450))),
         ports: port("at1-2", 1, tunnel),
         plugin_ports: BTreeMap::new(),

@@ -12,7 +12,7 @@ use openssl::{
     pkey::{HasPublic, Id, PKey, Private},
     rsa::Rsa,
     x509::{
-        X509, X509Builder, X509Name,
+        X509, X509Builder, X509Name, X509NameRef,
         extension::{
             AuthorityKeyIdentifier, BasicConstraints, ExtendedKeyUsage, KeyUsage, SubjectAlternativeName,
             SubjectKeyIdentifier,
@@ -78,17 +78,29 @@ impl Authority {
         if ends > LATEST {
             return Err(PkiError::Days { days, most: (LATEST - now) / DAY });
         }
-        let create = || {
-            let (key, name) = (make_key(keys)?, distinguished_name(&[(Nid::COMMONNAME, name)])?);
-            let mut new = begin(&name, &key, now, ends)?;
-            new.set_issuer_name(&name)?;
-            new.append_extension(BasicConstraints::new().critical().ca().pathlen(0).build()?)?;
-            new.append_extension(KeyUsage::new().critical().key_cert_sign().crl_sign().build()?)?;
-            let certificate = sign(new, &key)?;
-            let Issued { certificate_pem, key_pem } = to_pem(&certificate, &key)?;
-            Ok(Self { certificate, key, certificate_pem, key_pem, ends })
-        };
+        let create = || Self::named(&*distinguished_name(&[(Nid::COMMONNAME, name)])?, keys, now, ends);
         create().map_err(|source| PkiError::OpenSsl { doing: "creating the CA", source })
+    }
+
+    fn named(name: &X509NameRef, keys: Keys, starts: i64, ends: i64) -> Result<Self, ErrorStack> {
+        let key = make_key(keys)?;
+        let certificate = sign(begin_authority(name, &key, starts, ends)?, &key)?;
+        let Issued { certificate_pem, key_pem } = to_pem(&certificate, &key)?;
+        Ok(Self { certificate, key, certificate_pem, key_pem, ends })
+    }
+
+    /// A new CA, and its key as certified by this one. Both have one name: a path length of zero admits no
+    /// other CA in a chain (RFC 5280 §4.2.1.9).
+    pub(crate) fn successor(&self, now: i64, days: i64) -> Result<(Self, Certificate), PkiError> {
+        let create = || {
+            let name = self.certificate.subject_name();
+            let new = Self::named(name, Keys::Ecdsa, now, now + days * DAY)?;
+            let link = begin_authority(name, &new.key, now, self.ends)?;
+            Ok((new, self.sign_with_key_id(link)?.to_der()?))
+        };
+        let (new, link) =
+            create().map_err(|source| PkiError::OpenSsl { doing: "creating the CA", source })?;
+        Ok((new, Certificate::from_der(&link)?))
     }
 
     /// Creates a CA for tests and laboratories that is valid at any time.
@@ -128,6 +140,11 @@ impl Authority {
         &self.key_pem
     }
 
+    /// The content of the CA's two files.
+    pub fn pair(&self) -> Issued {
+        Issued { certificate_pem: self.certificate_pem.clone(), key_pem: self.key_pem.clone() }
+    }
+
     /// Whole days until the CA expires.
     pub fn days_left(&self, now: i64) -> i64 {
         (self.ends - now) / DAY
@@ -147,12 +164,21 @@ impl Authority {
     pub fn extend(&self, old: &Certificate) -> Result<Option<Certificate>, PkiError> {
         let is_ours = old.inner().verify(&self.key).is_ok_and(|is_signed| is_signed);
         let Some(subject) = Subject::of(old).filter(|_| is_ours) else { return Ok(None) };
+        self.certify_again(old, &subject).map(Some)
+    }
+
+    /// Signs the key and the names of any certificate, until the CA expires.
+    pub(crate) fn certify_again(
+        &self,
+        old: &Certificate,
+        subject: &Subject,
+    ) -> Result<Certificate, PkiError> {
         let sign = || {
             let key = old.inner().public_key()?;
-            self.certify(&subject, old.names(), &key, old.starts() + BEFORE, self.ends)?.to_der()
+            self.certify(subject, old.names(), &key, old.starts() + BEFORE, self.ends)?.to_der()
         };
         let der = sign().map_err(|source| PkiError::OpenSsl { doing: "signing the certificate", source })?;
-        Certificate::from_der(&der).map(Some)
+        Certificate::from_der(&der)
     }
 
     /// Signs a new certificate, which lasts `days` from `now`.
@@ -205,7 +231,7 @@ impl Authority {
             matches!(subject, Subject::Host { .. }).then_some((Nid::ORGANIZATIONNAME, "Asterism"));
         let parts: Vec<_> =
             organization.into_iter().chain([(Nid::COMMONNAME, common_name.as_str())]).collect();
-        let mut new = begin(&distinguished_name(&parts)?, key, starts, ends)?;
+        let mut new = begin(&*distinguished_name(&parts)?, key, starts, ends)?;
         new.set_issuer_name(self.certificate.subject_name())?;
         new.append_extension(BasicConstraints::new().critical().build()?)?;
         let mut usage = KeyUsage::new();
@@ -230,6 +256,10 @@ impl Authority {
             }
             new.append_extension(alternatives.build(&new.x509v3_context(None, None))?)?;
         }
+        self.sign_with_key_id(new)
+    }
+
+    fn sign_with_key_id(&self, mut new: X509Builder) -> Result<X509, ErrorStack> {
         if self.certificate.subject_key_id().is_some() {
             let context = new.x509v3_context(Some(&self.certificate), None);
             new.append_extension(AuthorityKeyIdentifier::new().keyid(true).build(&context)?)?;
@@ -262,7 +292,7 @@ fn distinguished_name(parts: &[(Nid, &str)]) -> Result<X509Name, ErrorStack> {
 
 /// The fields that all certificates have, except the issuer.
 fn begin(
-    subject: &X509Name,
+    subject: &X509NameRef,
     key: &PKey<impl HasPublic>,
     starts: i64,
     ends: i64,
@@ -277,6 +307,19 @@ fn begin(
     new.set_not_before(&*Asn1Time::from_unix(starts - BEFORE)?)?;
     new.set_not_after(&*Asn1Time::from_unix(ends)?)?;
     new.append_extension(SubjectKeyIdentifier::new().build(&new.x509v3_context(None, None))?)?;
+    Ok(new)
+}
+
+fn begin_authority(
+    name: &X509NameRef,
+    key: &PKey<Private>,
+    starts: i64,
+    ends: i64,
+) -> Result<X509Builder, ErrorStack> {
+    let mut new = begin(name, key, starts, ends)?;
+    new.set_issuer_name(name)?;
+    new.append_extension(BasicConstraints::new().critical().ca().pathlen(0).build()?)?;
+    new.append_extension(KeyUsage::new().critical().key_cert_sign().crl_sign().build()?)?;
     Ok(new)
 }
 

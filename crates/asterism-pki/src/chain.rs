@@ -46,6 +46,11 @@ impl Chain {
         }
     }
 
+    /// Removes the CAs that have signed themselves, and returns them. A peer has those that it trusts.
+    pub fn take_roots(&mut self) -> Vec<Certificate> {
+        self.0.extract_if(1.., |it| it.is_signed_by(it)).collect()
+    }
+
     /// The chain in PEM, leaf first (RFC 8446 §4.4.2).
     pub fn to_pem(&self) -> String {
         self.0.iter().map(Certificate::to_pem).collect()

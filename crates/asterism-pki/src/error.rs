@@ -43,6 +43,8 @@ pub enum PkiError {
     Pasted { error: Box<PkiError>, pasted: Pasted },
     #[error("the key does not belong to the CA's certificate")]
     OtherKey,
+    #[error("hosts that trust the present CA would refuse the new one; see CERTIFICATES: Change the CA")]
+    NoSuccessor,
     #[error("the certificate is not a CA certificate: it may not sign others")]
     NoAuthority,
     #[error(

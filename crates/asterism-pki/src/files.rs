@@ -15,8 +15,8 @@ use crate::{Authority, Certificate, Chain, Issued, PkiError, PrivateKey, Subject
 /// The file name of the CA in its directory.
 pub const AUTHORITY: &str = "ca";
 
-/// A second CA, which signs only the certificates that hosts accept. Without it, hosts accept all
-/// certificates of [`AUTHORITY`].
+/// A second CA, which signs only the certificates that hosts accept. Without it, hosts would accept
+/// all certificates of [`AUTHORITY`].
 pub const OVSDB_AUTHORITY: &str = "ovsdb-ca";
 
 /// The subdirectory for the old files of a renewal.
@@ -99,11 +99,7 @@ pub fn open_named_authority(dir: &Path, name: &str) -> Result<Authority, PkiErro
 /// There is one already.
 pub fn write_authority(dir: &Path, authority: &Authority) -> Result<(), PkiError> {
     fs::create_dir_all(dir).map_err(io_error("making", dir))?;
-    let issued = Issued {
-        certificate_pem: authority.certificate_pem().to_owned(),
-        key_pem: authority.key_pem().to_owned(),
-    };
-    write_pair(dir, AUTHORITY, &issued)
+    write_pair(dir, AUTHORITY, &authority.pair())
 }
 
 /// Writes a new pair.

@@ -1,12 +1,12 @@
-//! All that a cluster starts with: its authority, its nodes' certificates, an admin's, one toward hosts, and
-//! the key that seals pools' passwords.
+//! All that a cluster starts with: its authority, its nodes' certificates, an admin's, the hosts' CA with
+//! the certificate toward hosts, and the key that seals pools' passwords.
 
 use std::path::Path;
 
 use asterism_model::{AccessRole, Name, hex};
 use openssl::{rand::rand_bytes, sha::sha256};
 
-use crate::{Authority, Keys, PkiError, Subject, files};
+use crate::{Authority, HostCa, Keys, PkiError, Subject, files};
 
 /// The file of the key that seals pools' passwords.
 pub const CLUSTER_KEY: &str = "cluster.key";
@@ -29,13 +29,16 @@ impl InitialPki {
     /// Some of it is there already, or can't be made; then nothing was written, unless the disk failed.
     pub fn make(&self, dir: &Path, now: i64) -> Result<Vec<String>, PkiError> {
         let admin = Subject::Caller { name: self.admin.clone(), role: AccessRole::Admin };
-        let subjects: Vec<&Subject> = self.nodes.iter().chain([&admin, &Subject::Ovsdb]).collect();
+        let subjects: Vec<&Subject> = self.nodes.iter().chain([&admin]).collect();
         let mut names = vec![files::AUTHORITY.to_owned()];
         names.extend(subjects.iter().map(|subject| subject.common_name()));
+        names.extend([Subject::Ovsdb.common_name(), files::OVSDB_AUTHORITY.to_owned()]);
         require_free(dir, &names)?;
         let authority = Authority::create("Asterism authority", Keys::Ecdsa, now, self.days)?;
         let issue = |subject: &&Subject| authority.issue(subject, now, self.days);
-        let issued = subjects.iter().map(issue).collect::<Result<Vec<_>, _>>()?;
+        let mut issued = subjects.iter().map(issue).collect::<Result<Vec<_>, _>>()?;
+        let HostCa { authority: for_hosts, ovsdb } = HostCa::create(now, self.days)?;
+        issued.extend([ovsdb, for_hosts]);
         let key = cluster_key()?;
         files::write_authority(dir, &authority)?;
         for (name, pair) in names.iter().skip(1).zip(&issued) {

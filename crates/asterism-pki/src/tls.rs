@@ -9,11 +9,12 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use asterism_model::CertificateFingerprint;
+use asterism_model::{CertificateFingerprint, host_access::HostKey};
 use openssl::{
     error::ErrorStack,
     hash::MessageDigest,
     pkey::PKey,
+    sha::sha256,
     ssl::{
         Ssl, SslContext, SslContextBuilder, SslMethod, SslMode, SslOptions, SslRef, SslSessionCacheMode,
         SslVerifyMode, SslVersion,
@@ -245,6 +246,15 @@ fn present(builder: &mut SslContextBuilder, identity: &Identity) -> Result<(), T
     let key = PKey::private_key_from_pem_passphrase(&identity.key_pem, b"").map_err(TlsConfigError::Key)?;
     builder.set_private_key(&key).map_err(TlsConfigError::Key)?;
     builder.check_private_key().map_err(TlsConfigError::Key)
+}
+
+/// The key of the peer of a connection, if a trusted CA vouches for it.
+pub fn host_key(ssl: &SslRef) -> Option<HostKey> {
+    let chain = ssl.verified_chain().filter(|_| ssl.verify_result() == X509VerifyResult::OK)?;
+    let digest =
+        |it: &X509Ref| Some(CertificateFingerprint(sha256(&it.public_key().ok()?.public_key_to_der().ok()?)));
+    // A certificate that is trusted by itself is its own issuer.
+    Some(HostKey { own: digest(chain.get(0)?)?, issuer: digest(chain.get(1).or(chain.get(0))?)? })
 }
 
 pub fn fingerprint(certificate: &X509Ref) -> Result<CertificateFingerprint, ErrorStack> {

@@ -135,7 +135,7 @@ fn an_authority_is_opened_with_its_own_key_only() {
 fn the_initial_pki_is_created_once_and_keys_are_private() {
     let dir = tempfile::tempdir().unwrap();
     let names = initial_pki().make(dir.path(), NOW).unwrap();
-    assert_eq!(names, ["ca", "node1", "node2", "alice", "ovsdb"]);
+    assert_eq!(names, ["ca", "node1", "node2", "alice", "ovsdb", "ovsdb-ca"]);
     for entry in fs::read_dir(dir.path()).unwrap() {
         let path = entry.unwrap().path();
         let mode = fs::metadata(&path).unwrap().permissions().mode() & 0o777;

@@ -158,6 +158,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
     let reloader = Reloader {
         node: config.node,
         files: config.files.clone(),
+        replica: replica.clone(),
         every: config.reload_every,
         peers,
         clients: clients.clone(),

@@ -72,6 +72,9 @@ fn the_certificate_for_hosts_can_be_used() {
     let config = Config::load(&example).unwrap();
     assert!(config.sessions.tls.is_some() && config.pools.identity().is_some());
 
+    // Earlier versions wrote the certificate without its CA.
+    let shown = dir.path().join("certificates/ovsdb.pem");
+    fs::write(&shown, asterism_pki::files::read_chain(&shown, None).unwrap().own().to_pem()).unwrap();
     let other = text.replace(&section.join("\n"), uncommented.replace("ca.pem", "node1.pem").trim_end());
     fs::write(&example, other).unwrap();
     let refused = format!("{:#}", Config::load(&example).unwrap_err());
@@ -101,7 +104,7 @@ fn certificates_have_the_right_holders_and_keys_are_private() {
     ] {
         let output = Command::new("openssl")
             .args(["verify", "-x509_strict", "-CAfile"])
-            .arg(certificates.join("ca.pem"))
+            .arg(certificates.join(if certificate == "ovsdb" { "ovsdb-ca.pem" } else { "ca.pem" }))
             .args(["-purpose", purpose, "-verify_hostname", name])
             .arg(certificates.join(format!("{certificate}.pem")))
             .output()

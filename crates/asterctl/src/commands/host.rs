@@ -59,7 +59,7 @@ impl Verb {
 Examples:
   asterctl host add p1/a --ovsdb ssl:10.10.1.1 --transport storage=10.20.1.1
   asterctl host add p1/b --ovsdb ssl:10.10.1.2:6640 --transport storage=10.20.1.2,mtu=9000 --transport vm=10.30.1.2
-  asterctl host add lab/a --ovsdb tcp:10.10.1.1 --transport net=10.20.1.1 --datapath netdev")]
+  asterctl host add lab/a --ovsdb ssl:10.10.1.1 --transport net=10.20.1.1 --datapath netdev")]
 pub struct Add {
     /// Existing pool, and the name of the host, unique in the pool
     #[arg(value_name = "POOL/HOST")]
@@ -168,7 +168,7 @@ impl Show {
 Examples:
   asterctl host update p1/a --transport storage=10.20.1.9 --wait verified
   asterctl host update p1/a --transport storage,mtu=9000
-  asterctl host update p1/a --transport storage=10.20.1.9,mtu=9000 --ovsdb tcp:10.10.1.9
+  asterctl host update p1/a --transport storage=10.20.1.9,mtu=9000 --ovsdb ssl:10.10.1.9
   asterctl host update p1/a --transport vm=10.30.1.1 --remove-transport old")]
 pub struct Update {
     /// Host to change
@@ -191,6 +191,10 @@ pub struct Update {
     #[arg(long = "remove-transport", value_name = "NAME")]
     remove_transports: Vec<TransportName>,
 
+    /// Accept the next key that the host shows, as after a reinstallation
+    #[arg(long)]
+    new_key: bool,
+
     #[command(flatten)]
     write: WriteArgs,
 }
@@ -201,6 +205,7 @@ impl Update {
             ovsdb: self.ovsdb.clone(),
             set_transports: transport_changes(&self.transports)?,
             remove_transports: self.remove_transports.clone(),
+            has_new_key: self.new_key,
         };
         if change == HostChange::default() {
             return Err(usage("nothing to change; see `asterctl host update --help`"));

@@ -59,7 +59,7 @@ pub struct Prepare {
     #[arg(long)]
     encryption: bool,
 
-    /// Go on if the host was prepared with another CA, whose controllers then lose it
+    /// Go on if the host trusts another CA, which then no longer controls it
     #[arg(long)]
     replace_ca: bool,
 
@@ -81,11 +81,10 @@ impl Prepare {
         let subject = Subject::Other { names: vec![name.clone()], name, keys: Keys::Ecdsa };
         let signer = authority::open(&dir, &subject)?;
         let issued = signer.issue(&subject, now, signer.days_left(now)).map_err(problem)?;
-        let trusted = files::certificate_path(&dir, files::authority_of(&dir, &Subject::Ovsdb));
+        let trusted = authority::for_hosts(&dir)?;
         let trusted = String::from_iter(
             files::read_certificates(&trusted).map_err(problem)?.iter().map(|it| it.to_pem()),
         );
-        authority::warn_if_hosts_trust_all(&dir);
         let own = [
             ("host.pem", &*issued.certificate_pem),
             ("host.key", &issued.key_pem),

@@ -48,7 +48,7 @@ fn encodings_and_layouts_give_the_same_configuration() {
         SAMPLE.replace('\n', "  # café\n\n").into(),
         SAMPLE.replace("networks:", "hosts:\n---\n---\nnetworks:").into(),
         SAMPLE.replace("mtu: 1400", "<<: {mtu: 1400}").into(),
-        SAMPLE.replace("1400", "'1400'\n  is_encrypted: \"False\"\n  requested_vni:").into(),
+        SAMPLE.replace("1400", "'1400'\n  requested_vni:").into(),
         format!("x-small: &small {{mtu: 1400}}\nx-none:\n{}", SAMPLE.replace("mtu: 1400", "<<: *small"))
             .into(),
         format!("{}{SAMPLE}...\n", "# comment\n".repeat(100)).into(),
@@ -58,6 +58,8 @@ fn encodings_and_layouts_give_the_same_configuration() {
     for variant in variants {
         assert_eq!(read(&variant).unwrap().configuration, expected, "{}", variant.escape_ascii());
     }
+    let quoted = read(SAMPLE.replace("1400", "1400\n  is_encrypted: \"False\"")).unwrap().configuration;
+    assert_eq!(quoted.networks[0].is_encrypted, Some(false));
 }
 
 #[test]

@@ -90,6 +90,7 @@ unary! {
     Duration::ZERO;
     InitClusterRequest => init_cluster -> InitClusterResponse, |_| Idempotent;
     ExtendCertificatesRequest => extend_certificates -> ExtendCertificatesResponse, |_| Idempotent;
+    ReplaceHostCaRequest => replace_host_ca -> ReplaceHostCaResponse, |_| Idempotent;
     IssueTokenRequest => issue_token -> IssueTokenResponse, |_| Idempotent;
     RevokeCertificateRequest => revoke_certificate -> RevokeCertificateResponse, |_| Idempotent;
     ListAlarmsRequest => list_alarms -> ListAlarmsResponse, |_| ReadOnly;

@@ -51,6 +51,7 @@ pub(super) fn host_change_from_proto(message: &v1::UpdateHost) -> Result<HostCha
         remove_transports: removed
             .map(|(index, name)| parse(&format!("remove_transports[{index}]"), name))
             .collect::<Result<_, _>>()?,
+        has_new_key: message.has_new_key,
     })
 }
 
@@ -65,6 +66,7 @@ pub(super) fn host_change_to_proto(host: &HostRef, change: &HostChange) -> v1::U
         ovsdb: change.ovsdb.as_ref().map(ToString::to_string),
         set_transports: transports.collect(),
         remove_transports: change.remove_transports.iter().map(ToString::to_string).collect(),
+        has_new_key: change.has_new_key,
     }
 }
 

@@ -152,6 +152,8 @@ pub fn operation_to_proto(operation: &Operation) -> Option<Message> {
         | Operation::SetBfdMultiplier { .. }
         | Operation::RecordCertificate(_)
         | Operation::RevokeCertificate { .. }
+        | Operation::ReplaceHostCa(_)
+        | Operation::RecordHostAccess(_)
         | Operation::IssueToken { .. }
         | Operation::UseToken { .. }
         | Operation::RecordAlarms(_)

@@ -185,7 +185,12 @@ fn host_change() -> impl Strategy<Value = HostChange> {
         .prop_map(|(address, mtu)| TransportChange { address, mtu, outside: None });
     let ovsdb = host_spec().prop_map(|spec| spec.ovsdb);
     (option::of(ovsdb), btree_map(transport_name(), change, 0..3), vec(transport_name(), 0..3)).prop_map(
-        |(ovsdb, set_transports, remove_transports)| HostChange { ovsdb, set_transports, remove_transports },
+        |(ovsdb, set_transports, remove_transports)| HostChange {
+            has_new_key: ovsdb.is_none(),
+            ovsdb,
+            set_transports,
+            remove_transports,
+        },
     )
 }
 

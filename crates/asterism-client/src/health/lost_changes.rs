@@ -11,6 +11,7 @@ pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
             Some(node) => format!(
                 "stop all controllers and run `asterismd recover` on controller {node}, which loses the others' later changes"
             ),
+            None if lost.backup_at_ms.is_some() => "restore a newer backup".to_owned(),
             None => "recover from a controller whose disk still has them, or restore a newer backup".to_owned(),
         };
         Symptom::new(Kind::LostChanges, Object::Cluster, Harm::Standstill, describe(lost)).remedy(format!(
@@ -43,6 +44,14 @@ pub fn unknown(cluster: &v1::ClusterStatus) -> Option<String> {
 }
 
 pub fn describe(lost: &v1::LostChanges) -> String {
+    if let Some(at) = lost.backup_at_ms {
+        return format!(
+            "the restored backup of {} may lack later changes, and hosts were written until {}; hosts are left as they \
+            are, and nothing can be changed",
+            time(at),
+            time(lost.newest_at_ms)
+        );
+    }
     let newest = format!("changes up to {} (revision {})", time(lost.newest_at_ms), lost.newest_revision);
     let kept = format!("{} (revision {})", time(lost.kept_at_ms), lost.kept_revision);
     let hosts = match (lost.hosts.as_slice(), lost.replicas.as_slice()) {

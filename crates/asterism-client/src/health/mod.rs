@@ -13,6 +13,7 @@ mod elections;
 mod facts;
 #[cfg(any(test, feature = "testing"))]
 pub mod fixture;
+mod host_access;
 mod hosts;
 pub mod lost_changes;
 mod machines;
@@ -46,6 +47,7 @@ pub fn examine(facts: &Facts) -> Vec<Symptom> {
     found.extend(machines::examine(&facts.cluster));
     found.extend(client_certificates::examine(facts));
     found.extend(webhooks::examine(&facts.cluster));
+    found.extend(host_access::examine(&facts.cluster));
     found.extend(plain_tcp::examine(facts));
     found.extend(reach::examine(&facts.cluster));
     found.extend(reach::blame_leader(facts, networks::examine(facts)));

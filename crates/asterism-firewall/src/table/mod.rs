@@ -193,8 +193,8 @@ impl Table<'_> {
         self.add(table, priority, matches, &to.iter().copied().map(Action::Call).collect::<Vec<_>>());
     }
 
-    /// Sends to a port. All ports of a firewall that fails closed are `protected`, and a switch passes a frame
-    /// to such a port only if it comes from none. It then no longer skips the sender's port by itself.
+    /// Sends to a port. All ports of a firewall that fails closed are `protected`, and a switch passes a
+    /// frame to such a port only if it comes from none. It then no longer skips the sender's port by itself.
     fn send(&self, port: u16) -> Action {
         const NO_PORT: Match = Field::InPort.is(0xffff);
         if self.fails_open() {

@@ -90,6 +90,7 @@ const CALLS: &[Row] = &[
     ("RotateSecrets", Changes, Need::Role(Admin), Leader),
     ("RevokeCertificate", Changes, Need::Role(Admin), Leader),
     ("ExtendCertificates", Changes, Need::Role(Admin), NamedNode),
+    ("ReplaceHostCa", Changes, Need::Role(Admin), Leader),
     ("IssueToken", Changes, Need::Role(Admin), Leader),
     ("SetWebhook", Changes, Need::Role(Admin), Leader),
     ("RemoveWebhook", Changes, Need::Role(Admin), Leader),

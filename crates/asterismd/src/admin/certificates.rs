@@ -1,19 +1,23 @@
-//! Lists, revokes and extends certificates, and stores join tokens (ADR 43).
+//! Lists, revokes and extends certificates, replaces the hosts' CA, and stores join tokens (ADR 43).
 
-use asterism_api::{ApiError, FieldError, v1};
+use asterism_api::{ApiError, FieldError, Reason, v1};
 use asterism_client::join::MAX_PAYLOAD;
 use asterism_model::{
     Caller, CertificateHolder, FeatureLevel, KnownCertificate, NetworkState, NodeId, Operation, Refusal,
-    StoredToken, Timestamp, chain, hex,
+    SecretOwner, StoredToken, Timestamp, chain, hex, host_access::HostCaReplacement,
 };
-use asterism_pki::{Certificate, token};
+use asterism_pki::{Certificate, Replacement, tls::fingerprint_of_pem, token};
+use tokio::sync::watch;
 use tracing::info;
 
 use super::propose::Proposer;
 use crate::{
     access::known,
     base::{busy::run_blocking, consensus::Consensus},
-    keys::credentials::CredentialFiles,
+    keys::{
+        credentials::{CredentialFiles, CredentialState},
+        secrets::Secret,
+    },
     monitoring::status::Statuses,
 };
 
@@ -26,6 +30,7 @@ pub struct Certificates {
     pub proposer: Proposer,
     pub statuses: Statuses,
     pub files: CredentialFiles,
+    pub credentials: watch::Receiver<CredentialState>,
 }
 
 impl Certificates {
@@ -128,8 +133,47 @@ impl Certificates {
         };
         let own = run_blocking(|| self.files.extend(offered))
             .map_err(|error| ApiError::Internal(format!("{error:#}")))?;
-        let ends = own.iter().map(|(key, it)| ((*key).into(), u64::try_from(it.ends()).unwrap_or(0) * 1000));
+        // The certificate of a replaced CA is no longer in use.
+        let in_use = self.credentials.borrow().credentials.all_ends();
+        let ends = own.iter().map(|(key, it)| {
+            let ends = it.ends().max(in_use.get(key).copied().unwrap_or(0));
+            ((*key).into(), u64::try_from(ends).unwrap_or(0) * 1000)
+        });
         Ok(v1::ExtendCertificatesResponse { ends_ms: ends.collect() })
+    }
+
+    /// Stores the identity toward hosts under a new CA, from where each controller takes it.
+    pub async fn replace_host_ca(
+        &self,
+        caller: Caller,
+        request: v1::ReplaceHostCaRequest,
+    ) -> Result<v1::ReplaceHostCaResponse, ApiError> {
+        let invalid = |problem: String| FieldError::new("identity", problem);
+        let pem = Secret::new(request.identity.unwrap_or_default().text);
+        let replacement = Replacement::read(pem.expose()).map_err(|error| invalid(chain(&error)))?;
+        let state = self.consensus.state();
+        let own = self.credentials.borrow().credentials.clone().for_state(self.consensus.node, &state);
+        if !own.follows(&replacement) {
+            let problem =
+                "the leader's `[ovsdb.tls]` is missing, or is not from the CA in this directory; check --dir";
+            return Err(invalid(problem.into()).into());
+        }
+        let unprotected =
+            |problem: String| ApiError::Pool { reason: Reason::NoClusterKey, field: "identity", problem };
+        let keys = own.keys.as_ref().ok_or_else(|| unprotected("the leader lacks `[secrets] key`".into()))?;
+        let secret = keys.current(state.secrets_key()).and_then(|key| key.seal(SecretOwner::Hosts, &pem));
+        let secret = secret.map_err(|error| unprotected(error.to_string()))?;
+        let authority =
+            fingerprint_of_pem(&replacement.authority().to_pem()).map_err(|it| invalid(it.to_string()))?;
+        let operation = Operation::ReplaceHostCa(HostCaReplacement { authority, secret });
+        if request.is_dry_run {
+            state.after(&operation)?;
+        } else {
+            self.proposer.commit(caller, operation).await?;
+        }
+        let plain = state.hosts_with_tls().filter(|host| host.xapi.is_none());
+        let plain_hosts = plain.map(|host| (state.host_label(host.id), host.ovsdb.to_string())).collect();
+        Ok(v1::ReplaceHostCaResponse { plain_hosts })
     }
 
     pub async fn issue_token(

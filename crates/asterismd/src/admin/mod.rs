@@ -176,6 +176,7 @@ impl AdminService {
                 proposer: proposer.clone(),
                 statuses: statuses.clone(),
                 files: config.files.clone(),
+                credentials: credentials.clone(),
             },
             health,
             silences: Silences { consensus: consensus.clone(), proposer: proposer.clone() },

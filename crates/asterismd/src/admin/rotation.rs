@@ -117,6 +117,7 @@ fn describe(state: &NetworkState, owner: SecretOwner) -> String {
             format!("the password of pool {name}")
         }
         SecretOwner::Webhook => "the URL of a webhook".into(),
+        SecretOwner::Hosts => "the key toward hosts".into(),
         SecretOwner::Tunnels => "the secret of encrypted networks".into(),
     }
 }

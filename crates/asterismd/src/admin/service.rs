@@ -80,6 +80,7 @@ methods! {
         finalize_upgrade(FinalizeUpgradeRequest) => |caller, _| admin.upgrades.finalize(caller);
         rotate_secrets(RotateSecretsRequest) => |caller, _| admin.key_rotation.rotate(caller);
         revoke_certificate(RevokeCertificateRequest) => |caller, it| admin.certificates.revoke(caller, it);
+        replace_host_ca(ReplaceHostCaRequest) => |caller, it| admin.certificates.replace_host_ca(caller, it);
         issue_token(IssueTokenRequest) => |caller, it| admin.certificates.issue_token(caller, it);
         silence_alarm(SilenceAlarmRequest) => |caller, it| admin.silences.commit(caller, it);
         set_webhook(SetWebhookRequest) =>

@@ -240,7 +240,8 @@ pub fn session_config(
         );
     };
     let tls = TlsConfig { trust, identity: Some(identity.identity.clone()), required_name: None };
-    Ok(SessionConfig { tls: Some(tls), ..config.clone() })
+    // The pool renews these keys itself.
+    Ok(SessionConfig { tls: Some(tls), key_check: None, ..config.clone() })
 }
 
 /// Forwards the session's states, always the latest.

@@ -8,6 +8,7 @@
 pub mod firewall;
 mod firewall_records;
 mod history;
+mod host_access;
 mod lanes;
 mod no_answer;
 mod openflow;
@@ -155,10 +156,16 @@ async fn lead(context: &mut Context) {
     let record = Record::begin(context.record_dir.as_deref(), head);
     let (inbox, events) = mpsc::channel(INBOX);
     let credentials = context.credentials.borrow_and_update().credentials.clone();
+    let credentials = credentials.for_state(context.node, &context.replica.read_stale().state);
+    let keys = Arc::new(host_access::HostKeys::new(context.replica.clone()));
     let admission = Admission::for_threads(context.session_threads.metrics().num_workers());
     let (heard, pulse) = pulse::start(context.clock.clone(), admission.clone(), inbox.clone());
-    let sessions =
-        SessionConfig { tls: credentials.static_hosts.clone(), admission, ..context.sessions.clone() };
+    let sessions = SessionConfig {
+        tls: credentials.static_hosts.clone(),
+        key_check: Some(keys.clone()),
+        admission,
+        ..context.sessions.clone()
+    };
     let (clock, counters) = (context.clock.clone(), context.counters.clone());
     let lanes = Lanes::new(sessions, credentials.identity.clone(), inbox.clone(), clock, counters);
     context.pools.update_credentials(credentials.keys.clone(), credentials.identity.clone());
@@ -171,6 +178,15 @@ async fn lead(context: &mut Context) {
     tasks.spawn_on(history::Historian::new(context, epoch).run(), report_thread);
     tasks.spawn_on(firewall_records::record(replica.clone(), clock.clone(), view.subscribe()), report_thread);
     tasks.spawn_on(seen::record(replica.clone(), clock.clone(), view.subscribe()), report_thread);
+    let recorder = host_access::Recorder {
+        keys,
+        epoch,
+        clock: clock.clone(),
+        view: view.subscribe(),
+        sessions: context.sessions.clone(),
+        credentials: context.credentials.clone(),
+    };
+    tasks.spawn_on(recorder.run(), report_thread);
     let thread = context.openflow_thread.clone();
     let mut leading = Leading {
         switchboard: Switchboard::new(context.firewall, thread.clone()),
@@ -322,6 +338,7 @@ impl Leading<'_> {
         let threads = self.context.session_threads.clone();
         let _for_new_tasks = threads.enter();
         let state = self.context.replica.read_stale().state;
+        let newest = newest.for_state(self.context.node, &state);
         self.context.pools.update_credentials(newest.keys.clone(), newest.identity.clone());
         self.lanes.update_credentials(newest.static_hosts.clone(), newest.identity.clone(), &state);
         let authority = |credentials: &Credentials| {

@@ -11,6 +11,8 @@ pub enum NoAnswer {
     /// The machine refuses the connection.
     NotListening,
     EmptyDatabase,
+    /// Another machine answers, or the host has a new key.
+    OtherKey,
 }
 
 impl NoAnswer {
@@ -19,6 +21,10 @@ impl NoAnswer {
             && let SessionError::Connect { source: ConnectError::Dial { source, .. } } = &**error
         {
             return (source.kind() == ErrorKind::ConnectionRefused).then_some(Self::NotListening);
+        }
+        if matches!(session, SessionState::Connecting { last_error: Some(it), .. } if matches!(**it, SessionError::OtherKey(_)))
+        {
+            return Some(Self::OtherKey);
         }
         matches!(session, SessionState::Waiting(WaitingFor::RootRow)).then_some(Self::EmptyDatabase)
     }
@@ -30,6 +36,10 @@ impl NoAnswer {
                 let uuid = state.hosts().get(&host)?.xapi.as_ref()?.uuid;
                 format!("if {label} runs, make it listen again: `{LISTEN_AGAIN} host-uuid={uuid}`")
             }
+            Self::OtherKey => format!(
+                "if {label} has moved, run `asterctl host update {label} --ovsdb ssl:IP`; if it was reinstalled, \
+                run `asterctl host update {label} --new-key`"
+            ),
             Self::EmptyDatabase => {
                 format!("run `ovs-vsctl init` on {label}, and make sure that Open vSwitch starts at boot")
             }

@@ -39,7 +39,7 @@ fn override_certificates(pool: &Simulator, authority: &Authority) {
 async fn a_ca_that_xen_orchestra_replaces_is_put_back_until_that_is_a_fight() {
     let pool = pool(51, 2);
     let mut replica = with_pool(&pool).await;
-    let ours = fingerprint_in(&replica.dir().join("ca.pem"));
+    let ours = fingerprint_in(&replica.dir().join("ovsdb-ca.pem"));
     create_network(&mut replica, "blue").await;
     until_true("the network is there", || tunnels(&pool, "blue").len() == 2 && installed(&pool)).await;
     let theirs = new_authority();
@@ -96,7 +96,7 @@ async fn pools_follow_when_the_clusters_ca_is_changed() {
     let pool = pool(52, 2);
     let mut replica = with_pool(&pool).await;
     let ca = replica.dir().join("ca.pem");
-    let old = fingerprint_in(&ca);
+    let old = fingerprint_in(&replica.dir().join("ovsdb-ca.pem"));
     create_network(&mut replica, "blue").await;
     until_true("the old one is there", || tunnels(&pool, "blue").len() == 2 && trusted(&pool) == Some(old))
         .await;

@@ -3,6 +3,7 @@
 mod extend;
 mod list;
 mod renew;
+mod replace_host_ca;
 mod revoke;
 pub mod token;
 
@@ -32,6 +33,7 @@ pub enum Verb {
     Renew(Renew),
     Extend(extend::Extend),
     Revoke(revoke::Revoke),
+    ReplaceHostCa(replace_host_ca::ReplaceHostCa),
     #[command(alias = "ls")]
     List(list::List),
     Show(Show),
@@ -45,6 +47,7 @@ impl Verb {
             Self::Renew(renew) => renew.run(connection).await,
             Self::Extend(extend) => extend.run(connection).await,
             Self::Revoke(revoke) => revoke.run(connection).await,
+            Self::ReplaceHostCa(replace) => replace.run(connection).await,
             Self::List(list) => list.run(&mut Context::connect(&connection.clone().with_context()?)?).await,
             Self::Show(show) => show.run(connection),
         }
@@ -53,10 +56,10 @@ impl Verb {
 
 /// Create a CA and all certificates for a manual installation; `asterismd init` needs none.
 ///
-/// Creates the CA (ca), a certificate for each controller, one for an admin, one that controllers present to
-/// hosts (ovsdb), and cluster.key, which encrypts the passwords of pools. Keys are readable by their owner
-/// only, and existing files are never overwritten. Don't copy ca.key to the controllers: it can issue admin
-/// certificates.
+/// Creates the CA (ca), a certificate for each controller, one for an admin, the CA that hosts trust
+/// (ovsdb-ca), the certificate that controllers present to hosts (ovsdb), and cluster.key, which encrypts the
+/// passwords of pools. Keys are readable by their owner only, and existing files are never overwritten. Don't
+/// copy ca.key or ovsdb-ca.key to the controllers: they can issue certificates.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -172,7 +175,7 @@ impl Issue {
             authority.default_days(&subject, now)
         };
         let days = self.days.unwrap_or(usual);
-        let issued = authority.issue(&subject, now, days).map_err(problem)?;
+        let issued = authority::issue(dir, &authority, &subject, days)?;
         let name = subject.common_name();
         if self.delivery.token {
             files::require_free(dir, &name).map_err(|error| {

@@ -97,7 +97,7 @@ impl Renew {
         let most = authority.days_left(now);
         let as_before = (old.ends() - old.starts()) / DAY;
         let days = self.days.unwrap_or_else(|| as_before.min(most).max(1));
-        let issued = authority.issue(&subject, now, days).map_err(problem)?;
+        let issued = authority::issue(dir, &authority, &subject, days)?;
         Ok((authority, subject, issued))
     }
 

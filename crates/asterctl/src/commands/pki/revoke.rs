@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Context as _, Result};
 use asterism_api::{Client, Reason, v1};
-use asterism_pki::files;
+use asterism_pki::{Holder, files};
 use clap::Args;
 
 use super::{AuthorityArgs, ConnectionArgs, authority, certificates_in};
@@ -55,7 +55,10 @@ impl Revoke {
         let mut keys = if is_file { Keys::new() } else { listed(client, &self.certificate).await? };
         for path in &paths {
             let certificate = authority::read_file(path)?;
-            require_trusted(path, &connection)?;
+            // The cluster says why the certificate toward hosts can't be revoked.
+            if certificate.holder() != Holder::Ovsdb {
+                require_trusted(path, &connection)?;
+            }
             let request =
                 v1::RevokeCertificateRequest { certificate: certificate.to_pem(), key_id: String::new() };
             keys.insert(certificate.key_id(), (path.display().to_string(), request));
@@ -94,9 +97,6 @@ impl Revoke {
                 "note: this covers no certificate that the cluster has never seen. If its holder has the CA's key, \
                 see CERTIFICATES: Change the CA",
             );
-        }
-        if files::key_path(&dir, files::AUTHORITY).exists() {
-            authority::warn_if_hosts_trust_all(&dir);
         }
         let is_in_dir = !is_file && files::certificate_path(&dir, &self.certificate).exists();
         if is_in_dir && !self.dry_run { set_aside(&dir, &self.certificate) } else { Ok(()) }

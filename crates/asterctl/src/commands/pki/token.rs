@@ -9,7 +9,7 @@ use asterism_model::{AccessRole, FeatureLevel};
 use asterism_pki::{Authority, CLUSTER_KEY, Certificate, Issued, Subject, files, token::Invitee};
 use clap::Args;
 
-use super::{ConnectionArgs, authority, problem, revoke::require_trusted};
+use super::{ConnectionArgs, problem, revoke::require_trusted};
 use crate::{
     change::require_level,
     context::Context,
@@ -69,7 +69,6 @@ impl TokenArgs {
         let endpoints = status.replicas.into_iter().map(|replica| replica.address).collect();
         let command = join::issue(&mut context.client, authority, endpoints, invitee, &payload).await?;
         files::keep_pair(dir, file, &issued).map_err(problem)?;
-        authority::warn_if_hosts_trust_all(dir);
         output::data(&(command + "\n"))
     }
 }

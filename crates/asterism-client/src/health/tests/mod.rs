@@ -187,6 +187,7 @@ fn every_replica_names_the_same_wrong_clock() {
 fn lost_changes_are_reported_with_time_and_remedies() {
     let mut facts = healthy();
     status(&mut facts, 1).lost_changes = Some(v1::LostChanges {
+        backup_at_ms: None,
         hosts: ["p1/a", "p1/b"].map(str::to_owned).into(),
         newest_at_ms: NOW_MS,
         newest_revision: 812,

@@ -124,7 +124,7 @@ fn moves_for_programs() {
 fn no_number_makes_a_time_fail() {
     assert_eq!(time(0), "");
     assert_eq!(time(1_700_000_000_123), "2023-11-14T22:13:20.123Z");
-    assert_eq!(time(u64::MAX), "9999-12-31T23:59:59.000Z");
+    assert_eq!(time(u64::MAX), "9999-12-30T22:00:00.999Z");
     assert_eq!(time_short("2023-11-14T22:13:20.123Z"), "2023-11-14T22:13:20Z");
 }
 

@@ -185,8 +185,12 @@ impl Writer {
         let Some(lost) = live::losses::on_hosts(&self.consensus.state(), &self.view.borrow()) else {
             return Ok(());
         };
+        let cause = match lost.backup_at_ms {
+            Some(_) => "hosts may have changes that the restored backup lacks",
+            None => "this cluster has lost changes that it had acknowledged, and hosts still have them",
+        };
         let problem = format!(
-            "this cluster has lost changes that it had acknowledged, and hosts still have them ({}): nothing can be \
+            "{cause} ({}): nothing can be \
             changed until an operator has decided how to continue; `asterctl doctor` shows the options",
             some_of(&lost.hosts)
         );

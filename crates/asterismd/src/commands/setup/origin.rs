@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result};
 use asterism_api::client::RestoreSnapshot;
 use asterism_client::join::Payload;
 use asterism_model::{ClusterId, Name, backup::Backup};
-use asterism_pki::{AUTHORITY_DAYS, Authority, CLUSTER_KEY, Issued, Keys, Subject, files};
+use asterism_pki::{AUTHORITY_DAYS, Authority, CLUSTER_KEY, HostCa, Keys, Subject, files};
 
 use crate::base::clock::Clock;
 
@@ -29,15 +29,11 @@ impl Origin {
             node: None,
             files: [(CLUSTER_KEY.into(), asterism_pki::cluster_key()?)].into(),
         };
-        let mut create = |file: &str, title: &str| {
-            let authority = Authority::create(title, Keys::Ecdsa, now, AUTHORITY_DAYS)?;
-            let (certificate_pem, key_pem) = (authority.certificate_pem().into(), authority.key_pem().into());
-            all.add(file, Issued { certificate_pem, key_pem });
-            anyhow::Ok(authority)
-        };
-        let authority = create(files::AUTHORITY, "Asterism authority")?;
-        let for_hosts = create(files::OVSDB_AUTHORITY, "Asterism OVSDB authority")?;
-        all.add(&Subject::Ovsdb.common_name(), for_hosts.issue(&Subject::Ovsdb, now, AUTHORITY_DAYS)?);
+        let authority = Authority::create("Asterism authority", Keys::Ecdsa, now, AUTHORITY_DAYS)?;
+        let for_hosts = HostCa::create(now, AUTHORITY_DAYS)?;
+        all.add(files::AUTHORITY, authority.pair());
+        all.add(files::OVSDB_AUTHORITY, for_hosts.authority);
+        all.add(&Subject::Ovsdb.common_name(), for_hosts.ovsdb);
         let advice = "Nothing but this last token gives access to the cluster.\n".into();
         Ok(Self { id: ClusterId(rand::random()), authority, all, first_node: 1, backup: None, advice })
     }
@@ -63,6 +59,8 @@ impl Origin {
 
         let mut advice = format!(
             "The backup is restored. Delete {} now: it has the CA's key.\n\
+            If hosts may be newer than the backup, they stay as they are until you run \
+            `asterctl cluster accept-data-loss`, which first shows what would change.\n\
             Then run `asterctl verify`, and revoke the former controllers, which `asterctl pki list` names.\n",
             dir.display()
         );

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use asterism_file::{Existing, Readers};
 use asterism_ovsdb::{Identity, TlsConfig as OvsdbTls, Trust};
-use asterism_pki::{Certificate, PkiError, files};
+use asterism_pki::{Certificate, Chain, PkiError, files};
 
 use super::HostIdentity;
 use crate::keys::secrets::Keyring;
@@ -33,7 +33,7 @@ pub struct HostFiles {
     pub ca: Option<PathBuf>,
     pub certificate: PathBuf,
     pub key: PathBuf,
-    /// The CA that signed our certificate.
+    /// The CA that signed our certificate, unless the file of that has it.
     pub authority: PathBuf,
 }
 
@@ -101,8 +101,8 @@ impl CredentialFiles {
         // Without a usable file, the configured certificates apply, and their expiry raises the alarm.
         extended.extend(files::read_certificates(&self.extended).unwrap_or_default());
         let ca = files::read_certificates(&self.ca).context("tls.ca")?;
-        let (certificate, key) = read_pair("tls", &self.certificate, &self.key, &extended, &ca)?;
-        let tls = TlsTexts { ca: to_pem(&ca), certificate, key };
+        let (chain, key) = read_pair("tls", &self.certificate, &self.key, &extended, &ca)?;
+        let tls = TlsTexts { ca: to_pem(&ca), certificate: chain.to_pem().into(), key };
         let hosts = self.hosts.as_ref().map(|hosts| hosts.read(&extended)).transpose()?;
         let keys =
             self.secrets.as_ref().map(|file| Keyring::read(file).context("secrets.key")).transpose()?;
@@ -125,8 +125,10 @@ impl CredentialFiles {
 
 impl HostFiles {
     fn read(&self, extended: &[Certificate]) -> anyhow::Result<HostTexts> {
-        let authority = files::read_certificates(&self.authority).context("ovsdb.tls.authority")?;
-        let (certificate, key) = read_pair("ovsdb.tls", &self.certificate, &self.key, extended, &authority)?;
+        let mut authority = files::read_certificates(&self.authority).context("ovsdb.tls.authority")?;
+        let (mut chain, key) = read_pair("ovsdb.tls", &self.certificate, &self.key, extended, &authority)?;
+        authority.extend(chain.take_roots());
+        let certificate = chain.to_pem().into();
         let ca = self.ca.as_deref().map(files::read_certificates).transpose().context("ovsdb.tls.ca")?;
         Ok(HostTexts { ca: ca.as_deref().map(to_pem), certificate, key, authority: to_pem(&authority) })
     }
@@ -165,11 +167,11 @@ fn read_pair(
     key: &Path,
     extended: &[Certificate],
     authorities: &[Certificate],
-) -> anyhow::Result<(Vec<u8>, Vec<u8>)> {
+) -> anyhow::Result<(Chain, Vec<u8>)> {
     let key = files::read_key(key).with_context(|| format!("{section}.key"))?;
     let mut chain = files::read_chain(certificate, Some(&key)).with_context(|| format!("{section}.cert"))?;
     chain.extend(extended, authorities);
-    Ok((chain.to_pem().into(), key.to_pem().into()))
+    Ok((chain, key.to_pem().into()))
 }
 
 fn to_pem(certificates: &[Certificate]) -> Vec<u8> {

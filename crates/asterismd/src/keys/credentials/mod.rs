@@ -7,6 +7,7 @@
 mod acceptance;
 mod files;
 mod identity;
+mod replacement;
 mod validity;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -16,7 +17,7 @@ use asterism_api::Security;
 use asterism_model::NodeId;
 use asterism_ovsdb::{Identity, TlsConfig as OvsdbTls};
 use asterism_pki::{Certificate, Holder, PrivateKey, token};
-use asterism_raft::{ConnectError, TlsPeers};
+use asterism_raft::{ConnectError, Replica, TlsPeers};
 use tokio::{sync::watch, time::Instant};
 use tokio_rustls::rustls::{
     ServerConfig,
@@ -32,6 +33,7 @@ use crate::{
 
 pub use files::{CredentialFiles, CredentialTexts, HostFiles, TlsTexts};
 pub use identity::{HostIdentity, IdentityError};
+pub use replacement::open_replacement;
 
 /// The interval between warnings about an expiring certificate.
 const WARN_AGAIN: Duration = Duration::from_secs(24 * 3600);
@@ -135,13 +137,21 @@ impl Credentials {
     /// What bridges see when they call. The certificate for hosts may be for client use only, so the node's
     /// is preferred if both have one CA.
     pub fn for_bridges(&self) -> Option<Identity> {
-        let HostIdentity { identity, authority_pem, .. } = self.identity.as_ref()?;
-        let trusted = Certificate::from_pem("ovsdb.tls.authority", authority_pem.as_bytes()).ok()?;
         let TlsTexts { certificate, key, .. } = &self.texts.tls;
-        Some(match self.certificates.first()?.1.is_signed_by(&trusted) {
+        Some(match self.shares_ca_with_hosts() {
             true => Identity { certificate_pem: certificate.clone(), key_pem: key.clone() },
-            false => identity.clone(),
+            false => self.identity.as_ref()?.identity.clone(),
         })
+    }
+
+    /// Whether the CA that hosts trust has also signed this node's certificate.
+    pub fn shares_ca_with_hosts(&self) -> bool {
+        let trusted =
+            self.identity.as_ref().map(|it| Certificate::from_pem("it", it.authority_pem.as_bytes()));
+        trusted
+            .and_then(Result::ok)
+            .zip(self.certificates.first())
+            .is_some_and(|(ca, (_, own))| own.is_signed_by(&ca))
     }
 
     /// For admin calls to other replicas.
@@ -219,6 +229,7 @@ impl CredentialState {
 pub struct Reloader {
     pub node: NodeId,
     pub files: CredentialFiles,
+    pub replica: Replica,
     pub every: Duration,
     pub peers: Arc<TlsPeers>,
     pub clients: PeerClients,
@@ -255,8 +266,14 @@ impl Reloader {
     /// Reloads changed files.
     async fn reload(&self) -> anyhow::Result<()> {
         let files = self.files.clone();
-        let texts =
+        let mut texts =
             tokio::task::spawn_blocking(move || files.read()).await.context("reading was interrupted")??;
+        // A missing cluster key must not keep the other files from being loaded.
+        let replaced = texts.replace_for_hosts(&self.replica.read_stale().state);
+        self.load(texts).and(replaced)
+    }
+
+    fn load(&self, texts: CredentialTexts) -> anyhow::Result<()> {
         let (are_certificates_same, are_keys_same, is_exposure_same) = {
             let known = &self.state.borrow().credentials.texts;
             let are_certificates_same = known.tls == texts.tls && known.hosts == texts.hosts;

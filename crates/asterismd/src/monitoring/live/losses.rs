@@ -13,7 +13,8 @@ use crate::leader::{LeaderView, LeadingView};
 pub fn on_hosts(state: &NetworkState, view: &LeaderView) -> Option<v1::LostChanges> {
     let lost = &view.leading.as_ref()?.lost_changes;
     let hosts = lost.keys().map(|host| state.host_label(*host)).collect();
-    Some(v1::LostChanges { hosts, ..describe(state, lost.values())? })
+    let backup_at_ms = lost.values().find_map(|version| state.backup_before(version)).map(|at| at.0);
+    Some(v1::LostChanges { hosts, backup_at_ms, ..describe(state, lost.values())? })
 }
 
 /// Changes that refused replicas have.

@@ -1,7 +1,7 @@
 //! The status that this replica reports about itself.
 
 use asterism_api::v1;
-use asterism_model::FeatureLevel;
+use asterism_model::{FeatureLevel, NetworkState};
 use asterism_raft::{Replica, Role};
 use tokio::sync::watch;
 
@@ -9,7 +9,10 @@ use super::{Digests, RECENT_LEADERS, isolation::Isolation};
 use crate::{
     access::SeenCallers,
     base::clock::Clock,
-    keys::{credentials::CredentialState, secrets::Keyring},
+    keys::{
+        credentials::{CredentialState, Credentials},
+        secrets::Keyring,
+    },
     leader::LeaderWatch,
     monitoring::live::{self, losses},
     replica::vitals::{Process, Vitals},
@@ -26,6 +29,21 @@ pub struct LocalStatus {
     pub digests: Digests,
     pub isolation: watch::Receiver<Isolation>,
     pub reach: watch::Receiver<v1::Reach>,
+}
+
+/// How many hosts an alarm names.
+const NAMED_HOSTS: usize = 3;
+
+/// `None` if no host uses TLS, or while the CA can't be replaced yet.
+fn host_access(state: &NetworkState, credentials: &Credentials) -> Option<v1::HostAccess> {
+    state.hosts_with_tls().next().filter(|_| state.level() >= FeatureLevel::HOST_ACCESS)?;
+    let trusting = || state.hosts_trusting_former_ca();
+    Some(v1::HostAccess {
+        shares_ca: credentials.shares_ca_with_hosts(),
+        removed: state.removed_with_host_key().map(|node| node.0).collect(),
+        trusting: trusting().take(NAMED_HOSTS).map(|host| state.host_label(host.id)).collect(),
+        trusting_count: live::count(trusting().count()),
+    })
 }
 
 impl LocalStatus {
@@ -65,6 +83,7 @@ impl LocalStatus {
                 .flat_map(Keyring::ids)
                 .map(str::to_owned)
                 .collect(),
+            host_access: host_access(&view.state, &standing.credentials).filter(|_| leads),
             key_id: standing.credentials.key_id(),
             certificate_ends_ms: certificate_ends.saturating_mul(1000),
             certificate_days_left: (standing.credentials.ends() - now).div_euclid(asterism_pki::DAY),

@@ -3,6 +3,7 @@
 mod firewall;
 mod gateways;
 mod hosts;
+mod loss;
 mod moves;
 mod offload;
 mod paths;
@@ -142,29 +143,6 @@ impl Reader {
                 .push(format!("VMs on hosts and pools that do not answer are not listed: {silent}"));
         }
         Ok(effect)
-    }
-
-    /// Whether hosts have lost changes, and a warning for the VMs of each network that only these changes
-    /// brought to their hosts.
-    pub fn effect_of_loss(&self, state: &NetworkState) -> Result<(bool, Vec<String>), ApiError> {
-        let shown = self.view.borrow().clone();
-        let leading = require_leading(&shown)?;
-        let index = Index::of(state, leading);
-        let loses_tunnels = |port: &&VmPort<'_>| {
-            let records = state.networks().get(&port.network).zip(state.hosts().get(&port.host));
-            let picture = leading.evidence.pictures.get(&port.host);
-            records.is_none_or(|(network, host)| !network.spans(host))
-                && picture.is_some_and(|it| {
-                    it.tunnels().of(port.network).next().is_some()
-                        || it.shown().trunk_links.contains_key(&port.network)
-                })
-        };
-        let warnings = index.ports.iter().filter_map(|(network, ports)| {
-            let vms: Listing<String> = ports.iter().filter(loses_tunnels).map(|it| index.name(it)).collect();
-            let warning = format!("VMs lose the network with id {}: {vms}", network.0);
-            (!vms.is_empty()).then(|| warning.replace(char::is_control, " "))
-        });
-        Ok((!leading.lost_changes.is_empty(), warnings.collect()))
     }
 
     /// The last deleted network of this name to which VMs are still attached.

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs a test in the emulated machine, with the programs in $ASTERISM_BIN_DIR or else a release build.
 #
-#   run.sh features                                     in CI: firewalls, shared tunnels and a gateway, plain and encrypted; new keys, a lost root
+#   run.sh features                                     in CI: firewalls, shared tunnels and a gateway, plain and encrypted; new keys, a lost root, a reset
 #   run.sh failover [strongswan] [TIMES]                in CI: the gap of a server that only answers when a center dies, without a controller
 #   run.sh plain                                        plain networks: failures, planned moves and IPv6
 #   run.sh gateway                                      a gateway to a VLAN: its failures, with and without a controller

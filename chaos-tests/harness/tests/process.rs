@@ -95,15 +95,27 @@ fn a_closed_firewall_lets_nothing_pass_while_hosts_return_without_a_leader() {
 
 #[test]
 fn a_flow_that_bypasses_the_firewall_is_found() {
-    end_to_end!(|| {
-        let (faults, broken) = (Some(Vec::new()), Some(Breakage::RulesBypassed));
-        let options = Options { duration_s: 2, faults, broken, pools: 1, hosts: 2, ..Options::default() };
-        let keep = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos/bypassed");
-        let run_report = run(&options, None, &keep, &mut |text| eprintln!("{text}"))?;
-        let mut found = run_report.promises.iter().flat_map(|promise| &promise.broken);
-        assert!(found.any(|violation| violation.oracle == "firewall"), "{run_report}");
-        Ok(())
-    });
+    end_to_end!(|| assert_found(Breakage::RulesBypassed, "firewall"));
+}
+
+#[test]
+fn a_firewall_that_opens_at_a_restart_is_found() {
+    end_to_end!(|| assert_found(Breakage::FailsOpen, "firewall"));
+}
+
+#[test]
+fn a_host_that_gets_frames_of_guests_is_found() {
+    end_to_end!(|| assert_found(Breakage::HostJoined, "hosts outside"));
+}
+
+fn assert_found(bug: Breakage, oracle: &str) -> asterism_lab::Result<()> {
+    let (faults, broken) = (Some(Vec::new()), Some(bug));
+    let options = Options { duration_s: 2, faults, broken, pools: 1, hosts: 2, ..Options::default() };
+    let keep = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("chaos/{bug}"));
+    let run_report = run(&options, None, &keep, &mut |text| eprintln!("{text}"))?;
+    let mut found = run_report.promises.iter().flat_map(|promise| &promise.broken);
+    assert!(found.any(|violation| violation.oracle == oracle), "{run_report}");
+    Ok(())
 }
 
 #[test]

@@ -37,6 +37,9 @@ main() {
     wait_for_all_pairs
     report "keys rotated, and all pairs are connected"
 
+    check_host_is_outside
+    report "with the settings of XCP-ng, a guest reaches its host only while that is declared a member"
+
     enforce_firewalls
     check_firewalls a
     check_firewalls b
@@ -56,6 +59,9 @@ main() {
     check_firewalls "$root"
     report "the same after the old root is back"
 
+    check_reset_opens_nothing
+    report "a reset of the switch without a leader opens no firewall"
+
     asterctl network delete red --yes --wait committed >/dev/null
     asterctl network delete green --yes --wait committed >/dev/null
     within 120 no_secret_is_left
@@ -67,6 +73,41 @@ main() {
     report "no encrypted network has sent clear text"
 }
 
+# XCP-ng sets each bridge up, and accepts packets there for any address of the host.
+check_host_is_outside() {
+    at b "sysctl -q net.ipv4.conf.{all,ast3}.rp_filter=0 net.ipv6.conf.ast3.disable_ipv6=1 && ip link set ast3 up
+        nft 'add table ip probe; add chain ip probe in { type filter hook input priority 0; }
+            add rule ip probe in iifname ast3 udp dport 5514 counter'"
+    at c "ip route add 10.9.9.9 dev vm103 && ip neigh add 10.9.9.9 lladdr ff:ff:ff:ff:ff:ff dev vm103"
+    at b "ip addr add 10.9.9.9/32 dev lo"
+    assert_refused host_hears_guest
+    at b "ovs-vsctl set Interface ast3 external_ids:vm-id=host"
+    within 120 host_hears_guest
+    at b "ovs-vsctl remove Interface ast3 external_ids vm-id && ovs-vsctl wait-until Port ast3 trunks=4095"
+}
+
+host_hears_guest() {
+    at c "for _ in 1 2 3; do echo >/dev/udp/10.9.9.9/5514; sleep 0.2; done"
+    [[ $(at b "nft list table ip probe") != *"packets 0 "* ]]
+}
+
+# The toolstack of XCP-ng runs `emer-reset` at each start, after which the switch forwards without rules.
+check_reset_opens_nothing() {
+    at c "ovs-vsctl add-port ast3 near -- set Interface near type=internal external_ids:iface-id=near \
+            external_ids:attached-mac='\"02:00:00:00:00:99\"' mac='\"02:00:00:00:00:99\"' mtu_request=1400
+        ip netns add near && ip link set near netns near
+        ip -n near addr add 192.168.103.99/24 dev near && ip -n near link set near up"
+    within 300 reaches c 192.168.103.99
+    at c "ovs-vsctl wait-until Port near protected=true"
+    assert_refused at c "ip netns exec near ping -c 1 -W 1 192.168.103.3 >/dev/null"
+
+    kill -STOP "${controller_pids[1]}"
+    at c "ovs-vsctl emer-reset && ovs-ofctl dump-flows ast3" | grep "priority=0 actions=NORMAL" >/dev/null
+    assert_refused at c "ip netns exec near ping -c 3 -W 1 192.168.103.3 >/dev/null"
+    kill -CONT "${controller_pids[1]}"
+    within 300 reaches c 192.168.103.99
+}
+
 # The client may ping all VMs, and the VLAN may ping the client.
 enforce_firewalls() {
     local network name vni host
@@ -75,7 +116,7 @@ enforce_firewalls() {
         for host in "${hosts[@]}"; do
             at "$host" "ovs-vsctl set Interface vm$vni external_ids:attached-mac='\"$(mac_of "$host" "$vni")\"'"
         done
-        firewall set "$name" --mode enforce --default deny --fail closed
+        firewall set "$name" --mode enforce --default deny
         firewall allow "$name" client --from "mac:$(mac_of c "$vni")" icmp
     done
     firewall allow red office --from 192.168.101.254 --to "mac:$(mac_of c 101)" icmp

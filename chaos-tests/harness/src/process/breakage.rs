@@ -35,6 +35,10 @@ pub enum Breakage {
     FramesDropped,
     /// A host has a flow that bypasses the firewall.
     RulesBypassed,
+    /// A firewall forwards without rules after a restart of its switch.
+    FailsOpen,
+    /// A host gets the broadcasts of a network.
+    HostJoined,
     /// Brief outages reach the operators as no alarm.
     FlapsIgnored,
     /// A host reports two VMs with one MAC address that do not exist.
@@ -55,7 +59,9 @@ impl Breakage {
             | Self::ForeignTouched
             | Self::InterfaceLost
             | Self::FramesDropped
-            | Self::RulesBypassed => &[],
+            | Self::RulesBypassed
+            | Self::FailsOpen
+            | Self::HostJoined => &[],
         }
     }
 
@@ -79,7 +85,7 @@ impl Breakage {
     }
 
     /// Injects the bug before the first fault.
-    pub(super) fn inject(self, world: &World) -> Result<()> {
+    pub(super) fn inject(self, world: &mut World) -> Result<()> {
         // Prefer a static pool, where a VM's port is named after the VM.
         let host = world.lab.hosts().last().ok_or_else(|| nothing("host"))?;
         let port = format!("vm-{}-{}", setup::MAIN, host.name().flat());
@@ -142,6 +148,17 @@ impl Breakage {
                 host.ofctl("add-flow", &bridge, &flow)?;
                 wait::pause(Duration::from_millis(500));
                 host.ofctl("add-flow", &bridge, &flow).map(drop)
+            }
+            Self::FailsOpen => {
+                let vm =
+                    world.lab.vms().find(|vm| firewall::is_denied(vm)).ok_or_else(|| nothing("denied VM"))?;
+                let (host, network) = (vm.host(), &vm.spec().network);
+                world.lab.ctl(&format!("firewall set {network} --fail open --yes --wait verified"))?;
+                world.lab.restart_vswitchd(host)
+            }
+            Self::HostJoined => {
+                let flow = "priority=9,dl_dst=ff:ff:ff:ff:ff:ff,actions=NORMAL,LOCAL";
+                host.ofctl("add-flow", &bridge(world, host, setup::MAIN)?, flow).map(drop)
             }
             Self::NetworksJoined => {
                 let (one, other) = (bridge(world, host, setup::MAIN)?, bridge(world, host, setup::OTHER)?);

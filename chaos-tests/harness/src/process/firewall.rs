@@ -10,7 +10,7 @@ use asterism_lab::{
 };
 
 use super::{
-    Options, TIMEOUT,
+    Breakage, Options, TIMEOUT,
     setup::{BYSTANDER, MAIN, OTHER},
 };
 
@@ -31,9 +31,9 @@ pub(super) fn network(options: &Options) -> &'static str {
     }
 }
 
-/// Each start of a toolstack would empty the tables of `closed`.
+/// With `closed`, each start of a toolstack would pause VMs, for which the check of silences has no limit.
 pub(super) fn fails_open(options: &Options) -> bool {
-    options.xapi_pools > 0
+    options.xapi_pools > 0 && options.broken != Some(Breakage::FailsOpen)
 }
 
 pub(super) fn is_denied(vm: &Vm) -> bool {

@@ -12,6 +12,7 @@ mod breakage;
 mod client_pool;
 pub mod disk;
 mod firewall;
+mod host_ports;
 pub mod nemesis;
 mod options;
 mod oracle;
@@ -111,6 +112,7 @@ fn execute(
         None => rest::reach(world, &monitors.probe, &monitors.broadcasters)?,
     };
     record.judge("addresses", addresses::judge(&world.lab, &leases));
+    record.judge("hosts outside", host_ports::judge(&world.lab)?);
     let ended_ms = record.now_ms();
     traffic.end();
     let evidence = oracle::Evidence {

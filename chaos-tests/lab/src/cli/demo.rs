@@ -12,7 +12,7 @@ use super::Size;
 #[command(after_help = "Examples:
   asterism-lab demo
   asterism-lab demo --xapi 0                          use only plain Open vSwitch hosts
-  asterism-lab demo --tls --keep /tmp/demo            use OVSDB over TLS; keep logs and databases
+  asterism-lab demo --tcp --keep /tmp/demo            use OVSDB without TLS; keep logs and databases
 
 Exits with 1 if a check fails, and with 75 if this machine is too busy to tell.")]
 pub(crate) struct Demo {

@@ -172,9 +172,12 @@ struct Size {
     /// Number of controllers (0: hosts only)
     #[arg(long, default_value_t = 3)]
     controllers: u8,
-    /// Use OVSDB over TLS with the ciphers of XCP-ng 8.3 instead of plain TCP
+    /// Use OVSDB over TLS, with the ciphers of XCP-ng 8.3 (the default)
     #[arg(long)]
     tls: bool,
+    /// Use OVSDB over plain TCP in static pools
+    #[arg(long, conflicts_with = "tls")]
+    tcp: bool,
     /// Number of pools with a simulated XAPI, starting at p1; the others are static (default: 0, for the demo
     /// 1)
     #[arg(long, value_name = "POOLS")]
@@ -189,7 +192,7 @@ impl Size {
             .xapi_pools(self.xapi.unwrap_or(xapi))
             .hosts(self.hosts)
             .controllers(self.controllers);
-        if self.tls { builder.ovsdb_tls() } else { builder }
+        if self.tcp { builder } else { builder.ovsdb_tls() }
     }
 }
 

@@ -31,6 +31,9 @@ const LEFT_BEHIND: u8 = 3;
 /// The network with shared tunnels.
 const SHARED: &str = "teal";
 
+/// A switch empties its table when a firewall begins to fail closed, and the leader fills it again.
+const CLOSING_GAP: Duration = Duration::from_secs(1);
+
 /// Runs the test in a new laboratory, inside the sandbox.
 pub(crate) fn run(older: &Path, keep: Option<PathBuf>) -> Result<ExitCode> {
     let start = Instant::now();
@@ -174,20 +177,24 @@ fn roll(testbed: &mut Testbed, program: &Path, is_finalizing_refused: bool) -> R
 
 fn finalize(testbed: &mut Testbed) -> Result<StepResult> {
     let before = testbed.before()?;
+    let preview = testbed.lab.asterctl(&["upgrade", "finalize", "--dry-run"])?.stderr;
     let output = testbed.lab.asterctl_ok(&["upgrade", "finalize"])?;
     testbed.lab.asterctl_ok(&["secrets", "rotate"])?;
     testbed.lab.wait_for_all_replicas(TIMEOUT)?;
     testbed.lab.wait_until_unwritten(TIMEOUT)?;
     testbed.wait_until_calm(&before)?;
-    // After finalization, the tunnels' own BFD is distinguished from that of guests, and hosts get the
-    // bridge for test packets.
-    let expected = ["bfd_remote_dst_mac", "asterism-paths", "astest-", ": Controller ", ": bridges "];
+    // Hosts are kept out of their networks, and the firewall begins to fail closed.
+    let expected =
+        [": vlan_mode ", ": trunks ", ": protected ", ": fail_mode ", ": Controller ", ": controller "];
+    let expected = [&expected[..], &["asterism-sealed", "asterism-firewall"]].concat();
     let written = testbed.rows_since(&before, |_| false)?.1.into_iter();
     let (needed, others): (Vec<String>, Vec<String>) =
         written.partition(|change| expected.iter().any(|text| change.contains(text)));
-    // A new bridge costs a userspace switch a few packets (`DEVICE_CHANGE_GAP`). A tunnel whose BFD fails
-    // costs more than this limit.
-    let step = StepResult::new(&testbed.probes_since(&before)).no_gap_above(OUTAGE).no_row_changed(&others);
+    ensure!(preview.contains(&format!("network/{BLUE}")), "the firewall that closes is not named: {preview}");
+    let probes = testbed.probes_since(&before);
+    let step = StepResult::new(&probes).no_gap_above(CLOSING_GAP).no_row_changed(&others);
+    let gap = probes.only(|flow| !flow.from.starts_with(BLUE)).longest_measured_gap();
+    let step = step.invariant(gap <= OUTAGE, || format!("a network without a firewall paused for {gap:?}"));
     Ok(step.rows_needed(needed.len()).note(output.trim_end()))
 }
 

@@ -67,6 +67,7 @@ fn each_fault_of_a_firewall_is_an_alarm() {
         stage::create_with_vms(&mut lab, "blue")?;
         lab.pin_neighbours("blue")?;
         block_calls(&lab, TWO)?;
+        lab.ctl("firewall set blue --mode audit --wait committed")?;
         lab.ctl("firewall allow blue all --wait committed")?;
         let unreached = "its switch is not connected to the leader at tcp:";
         stage::wait_for_output(&lab, &format!("{ENFORCE} --wait-timeout 2s"), 8, unreached)?;
@@ -133,13 +134,14 @@ fn a_bridge_needs_the_certificate_of_its_hosts_database() {
         install(&of_clusters_ca);
         stage::wait_for_output(&lab, start, 0, "")?;
         wait_for_text(&lab, "verify", "its certificate is not that of the host's OVSDB")?;
-        assert_eq!(flows(&lab, TWO)?, 1);
+        assert_eq!(flows(&lab, TWO)?, 0);
 
         // The database gets that certificate too, while its session stays open.
         for kind in ["pem", "key"] {
             fs::copy(pki.join(format!("p1h1.{kind}")), pki.join(format!("p1h2.{kind}"))).unwrap();
         }
         wait_until_verified(&lab)?;
+        lab.ctl("host update p1/h2 --new-key")?;
         assert_no_host_poses_as_another(&mut lab, "that is the address of another host")
     });
 }
@@ -189,7 +191,7 @@ fn a_refused_table_changes_no_flow_and_a_taken_port_is_named() {
         wait_for_text(&lab, "verify", "the leader can't listen: openflow.port")?;
         drop(taken);
         wait_for_text(&lab, "verify", "because its table is full")?;
-        assert_eq!(flows(&lab, ONE)?, 1);
+        assert_eq!(flows(&lab, ONE)?, 0);
         lab.host(ONE)?.vsctl().run("clear Bridge ast1 flow_tables")?;
         wait_until_verified(&lab)
     });

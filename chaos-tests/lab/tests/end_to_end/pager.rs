@@ -1,8 +1,13 @@
 //! What a webhook gets on a patch day, and from a dead host with many networks.
 
-use std::{fs, time::Duration};
+use std::{
+    fs,
+    path::PathBuf,
+    time::{Duration, SystemTime},
+};
 
 use asterism_lab::{HostName, Lab, Result, wait};
+use asterism_pki::{HostCa, files};
 use serde_json::json;
 
 use super::stage::{self, CALM, PATIENCE, end_to_end, wait_for_output};
@@ -17,6 +22,7 @@ const NOTICE: Duration = Duration::from_secs(10);
 fn a_patch_day_posts_only_the_redundancy_that_is_missing() {
     end_to_end!(|| {
         let mut lab = Lab::builder().pools(2).xapi_pools(1).hosts(2).controllers(4).build()?;
+        let keys = give_hosts_a_ca(&lab);
         lab.add_host(2)?;
         lab.bootstrap_cluster_of(&[1, 2, 3])?;
         create_networks(&lab, 40)?;
@@ -39,13 +45,16 @@ fn a_patch_day_posts_only_the_redundancy_that_is_missing() {
             probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
         }
 
+        wait_for_output(&lab, "doctor", 8, "hosts still obey the key of removed controllers: 1")?;
+        lab.ctl(&format!("pki replace-host-ca --dir {}", keys.display()))?;
         wait_for_output(&lab, "doctor", 0, "")?;
+        probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
         assert!(receiver.find("alarm_began", &["quorum_at_risk", "no_standby"]).is_ok());
         let mut unexpected = receiver.events();
         unexpected.retain(|event| {
             let (fields, text) = (&event["fields"], event["text"].as_str().unwrap());
             let is_missing = fields["alarm"] == "quorum_at_risk" || text.contains("pool p1 has no standby");
-            !is_missing || fields["severity"] != "warning"
+            !(is_missing || fields["alarm"] == "hosts_obey_others") || fields["severity"] != "warning"
         });
         assert!(
             unexpected.is_empty(),
@@ -77,6 +86,16 @@ fn a_dead_host_with_a_hundred_networks_is_one_message_and_so_is_its_return() {
         assert_eq!(receiver.events().len(), 2, "{:#?}", receiver.bodies());
         Ok(())
     });
+}
+
+/// Returns a directory with the CA's key, which the laboratory keeps to itself.
+fn give_hosts_a_ca(lab: &Lab) -> PathBuf {
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs().try_into().unwrap();
+    let (HostCa { authority, ovsdb }, dir) = (HostCa::create(now, 365).unwrap(), lab.dir().join("ovsdb-pki"));
+    files::write_pair(&dir, files::OVSDB_AUTHORITY, &authority).unwrap();
+    files::write_pair(&dir, "ovsdb", &ovsdb).unwrap();
+    files::replace_pair(&dir, "controller", &ovsdb).unwrap();
+    dir
 }
 
 /// `n1` and `n2` have their own tunnels, and the others share theirs. `n1`, `n3` and `n4` have a firewall.

@@ -66,6 +66,7 @@ fn external_vms_get_dhcp_dns_and_nat_before_and_after_the_first_routers_host_fai
 }
 
 fn enforce_firewall(lab: &Lab) -> Result<()> {
+    lab.ctl("firewall set blue --mode audit --yes")?;
     for command in GUIDE.lines().filter_map(|line| line.strip_prefix("asterctl firewall ")) {
         lab.ctl(&format!("firewall {} --yes", command.replace("vm:gw", "vm:vm-router")))?;
     }

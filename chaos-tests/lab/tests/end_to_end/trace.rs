@@ -56,10 +56,11 @@ fn faults_of_ports_and_bridges_are_named() {
         }
 
         // This tunnel loses its own frames to the network, so the two VMs still reach each other.
-        let tunnel = format!("type=vxlan options:key=1 options:remote_ip={}", center.transport());
+        let key = lab.network("blue")?.vni.unwrap();
+        let tunnel = format!("type=vxlan options:key={key} options:remote_ip={}", center.transport());
         lab.host(here)?.vsctl().add_bridge("old")?;
         run(here, &format!("ovs-vsctl add-port old xo -- set Interface xo {tunnel}"))?;
-        wait_for_cause(&lab, 9, "tunnel xo, which is not Asterism's, has the same key 1")?;
+        wait_for_cause(&lab, 9, &format!("tunnel xo, which is not Asterism's, has the same key {key}"))?;
         run(here, "ovs-vsctl del-br old")?;
         wait_until_connected(&lab)?;
 

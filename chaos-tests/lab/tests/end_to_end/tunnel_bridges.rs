@@ -83,7 +83,8 @@ fn a_firewall_stays_through_changes_of_the_tunnels_and_ends_with_its_network() {
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
         stage::assert_broadcasts_arrive_once(&lab)?;
 
-        // The VMs keep their bridges.
+        // The VMs keep their bridges, which a firewall that fails closed would leave shut.
+        convert(&lab, &probe, &format!("{ON} --fail open"))?;
         let late = lab.host_names()[0];
         lab.cut(late, Underlay::Management)?;
         lab.ctl("network delete blue --yes --wait committed")?;

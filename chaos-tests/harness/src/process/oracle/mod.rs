@@ -138,7 +138,7 @@ fn promises(
     let lasting = format!("{} sick ports, {stops} stops of all switches", seen.sick_ports.len());
     let reached = seen.waits.iter().filter(|wait| wait.is_well).count();
     let preferred = preferred_host(&world.options);
-    let of: [(&str, String); 38] = [
+    let of: [(&str, String); 39] = [
         ("faults happen", "the faults requested by name".into()),
         ("linearizable", history),
         ("exactly once", format!("{writes} writes")),
@@ -162,6 +162,7 @@ fn promises(
         ("frames once", frames.to_owned()),
         ("networks apart", frames.to_owned()),
         ("firewall", forbidden),
+        ("hosts outside", "the counters of each bridge's own interface".to_owned()),
         ("addresses", format!("the leases in {OTHER}, before and after the faults")),
         ("silences", silences),
         ("verdicts", format!("{} of verify, {well} of them good", seen.verdicts.len())),

@@ -64,7 +64,11 @@ fn without_a_leader_open_pins_the_first_address_of_a_new_port() {
         assert!(guarded.reaches_db("near", PATIENCE)?);
         // A leader knows whose port it is.
         guarded.lab.controller_mut(1)?.start()?;
-        stage::wait_until_verified(&guarded.lab)?;
+        stage::wait_for_text(
+            &guarded.lab,
+            "verify",
+            "port vm-near sends frames from the MAC address of another VM",
+        )?;
         guarded.lab.wait_for_revalidation()?;
         assert!(!guarded.reaches_db("near", REFUSED)?);
         guarded.use_mac_of("near", "near")?;
@@ -106,6 +110,23 @@ fn under_a_leader_open_leaks_only_for_a_moment_within_a_restarted_switch() {
     });
 }
 
+#[test]
+fn the_vms_on_a_deleted_network_or_a_removed_host_stay_apart() {
+    end_to_end!(|| {
+        let guarded = Guarded::new(stage::cluster(1, 3)?, "--tunnels shared", "closed")?;
+        let lab = &guarded.lab;
+        lab.ctl("network delete blue --yes --wait programmed")?;
+        wait::pause(CALM);
+        lab.ctl("network restore blue --wait verified")?;
+        guarded.check()?;
+
+        lab.ctl(&format!("host remove {} --yes --wait programmed", guarded.home))?;
+        wait::pause(CALM);
+        assert_eq!(guarded.leaking(), []);
+        Ok(())
+    });
+}
+
 /// In the end, the only path leads through a center that has restarted and so has no rules.
 fn lose_controller_and_centers(guarded: &mut Guarded) -> Result<()> {
     let (center, role_holders) = (guarded.lab.root("blue")?, guarded.lab.role_holders("blue")?);
@@ -122,7 +143,7 @@ fn lose_controller_and_centers(guarded: &mut Guarded) -> Result<()> {
     guarded.check()
 }
 
-fn assert_web_waits_for_a_leader(guarded: &mut Guarded) -> Result<()> {
+pub(super) fn assert_web_waits_for_a_leader(guarded: &mut Guarded) -> Result<()> {
     let since = guarded.allowed.mark();
     wait::pause(CALM);
     let report = guarded.allowed.report(since);

@@ -16,16 +16,22 @@ fn a_guest_gains_nothing_by_another_mac_address_and_a_removed_rule_stops_its_con
         assert!(guarded.refuses("web", "db", SSH)? && guarded.refuses("db", "web", SQL)?);
         stage::wait_for_text(&guarded.lab, "firewall refused blue", "tcp/22")?;
 
-        guarded.use_mac_of("near", "web")?;
-        assert!(!guarded.reaches_db("near", REFUSED)?);
-        assert!(guarded.reaches_db("web", PATIENCE)?);
-        guarded.use_mac_of("near", "near")?;
-
         assert!(carries(&client, &server, PATIENCE) && carries(&server, &client, PATIENCE));
         guarded.change("remove blue sql")?;
         guarded.lab.wait_for_revalidation()?;
         assert!(!carries(&client, &server, REFUSED) && !carries(&server, &client, REFUSED));
-        guarded.check()
+
+        guarded.change(&format!("allow blue sql --from web --to db udp/{SQL}"))?;
+        guarded.check()?;
+        guarded.use_mac_of("near", "web")?;
+        assert!(!guarded.reaches_db("near", REFUSED)?);
+        assert!(guarded.reaches_db("web", PATIENCE)?);
+        assert_eq!(guarded.leaking(), []);
+        stage::wait_for_text(
+            &guarded.lab,
+            "verify",
+            "port vm-near sends frames from the MAC address of another VM",
+        )
     });
 }
 

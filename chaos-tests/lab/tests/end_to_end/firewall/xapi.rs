@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use asterism_lab::{HostName, Lab, Result};
 use asterism_xapi_sim::Value;
 
-use super::{FORBIDDEN, Guarded, PATIENCE, REFUSED, SQL, migration};
+use super::{BRIDGE, Guarded, PATIENCE, REFUSED, SQL, failures::assert_web_waits_for_a_leader, migration};
 use crate::end_to_end::mesh::wait_for;
 use crate::end_to_end::stage::{self, end_to_end};
 
@@ -35,14 +35,16 @@ fn rules_survive_toolstack_restarts_and_return_after_a_reboot() {
 
 /// The toolstack clears `fail_mode`, and a switch then replaces the flows of a secure bridge.
 #[test]
-fn with_closed_a_toolstack_restart_unfilters_its_host_until_a_leader_is_back() {
+fn with_closed_a_toolstack_restart_cuts_its_vms_off_until_a_leader_is_back() {
     end_to_end!(|| {
         let mut guarded = Guarded::new(stage::xapi_cluster(1, 1, 1)?, "--tunnels shared", "closed")?;
         guarded.lab.controller_mut(1)?.kill()?;
         guarded.lab.xapi(1)?.simulator().restart_toolstack(&guarded.home.host_name());
-        guarded.wait_for_leaks(&FORBIDDEN[..1])?;
-        guarded.lab.controller_mut(1)?.start()?;
-        guarded.wait_for_repair()?;
+        wait_for("the flows are lost", || {
+            Ok(guarded.lab.host(guarded.home)?.ofctl("dump-flows", BRIDGE, "")?.lines().count() == 2)
+        })?;
+        guarded.lab.wait_for_revalidation()?;
+        assert_web_waits_for_a_leader(&mut guarded)?;
 
         // The pool makes the new bridge secure from its start.
         guarded.lab.reboot_host(guarded.home)?;

@@ -8,6 +8,7 @@ from pathlib import Path
 
 MARK = 0xA57E
 GRE = 47
+PORTS = (4789, 6081, 0)
 ENCRYPTED, OTHER_DIRECTION, PLAIN = 0xB01234, 0xC01234, 0x701235
 
 
@@ -52,9 +53,11 @@ def check(own: str, peer: str, port: int) -> None:
     outgoing = packets(port, ENCRYPTED)[0]
     send(own, peer, port, outgoing, MARK)
     found = [arrivals(own, peer, port, key) for key in (ENCRYPTED, OTHER_DIRECTION, PLAIN)]
+    # Test packets have one key for all types of tunnels, of which only some may be encrypted.
+    found.append({it for other in PORTS if other != port for it in arrivals(own, peer, other, ENCRYPTED)})
     send(own, peer, port, outgoing)
     found.append(arrivals(own, peer, port, ENCRYPTED))
-    if found != [{False}, {False}, {True}, {True}]:
+    if found != [{False}, {False}, {True}, {True}, {True}]:
         sys.exit(f"from {peer} to port {port}: {found}")
 
 
@@ -67,7 +70,7 @@ def main() -> None:
     subprocess.run(["ip", "-batch", "-"], input=setup, text=True, check=True)
     subprocess.run(["nft", "-f", sys.argv[1]], check=True)
     for own, peer in pairs:
-        for port in (4789, 6081, 0):
+        for port in PORTS:
             check(own, peer, port)
     subprocess.run(["nft", "list", "ruleset"], check=True)
 

@@ -62,7 +62,7 @@ start_laboratory() {
     local size=$((${#hosts[@]} / pools))
     local controllers=3 ready=(ctl -- host show "p$pools/h$size")
     [ "$1" != ovn ] || controllers=0 ready=(exec "p$pools/h$size" -- ovs-vsctl show)
-    lab up --pools $pools --hosts $size --controllers $controllers "${lab_options[@]}" >"$work/lab.log" 2>&1 &
+    lab up --pools $pools --hosts $size --controllers $controllers --tcp "${lab_options[@]}" >"$work/lab.log" 2>&1 &
     for _ in {1..60}; do
         ! lab "${ready[@]}" >/dev/null 2>&1 || return 0
         sleep 1

@@ -3,7 +3,11 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use asterism_lab::{HostName, probe::ProbePlan, wait};
+use asterism_lab::{
+    HostName,
+    probe::{OUTAGE, ProbePlan},
+    wait,
+};
 
 use super::{
     report::StepResult,
@@ -13,7 +17,8 @@ use super::{
 /// Long enough for TCP to try twice.
 const UNANSWERED: Duration = Duration::from_millis(1200);
 
-/// Goes from audit to enforcement, which must not disturb the allowed traffic.
+/// Goes from audit to enforcement. The switches empty their tables when they begin to fail closed, so the
+/// allowed traffic may pause until the leader has filled them.
 pub(super) fn refuse_connection(testbed: &mut Testbed) -> Result<StepResult> {
     let [web, db] = [1, 2].map(|host| format!("{GREEN}-{}", HostName::new(GREEN_POOL, host).flat()));
     let lab = &testbed.lab;
@@ -40,7 +45,7 @@ pub(super) fn refuse_connection(testbed: &mut Testbed) -> Result<StepResult> {
     })?;
     announce(&format!("   asterctl {command}: {line}"));
     Ok(StepResult::new(&testbed.probes_since(&before))
-        .nothing_lost()
+        .no_gap_above(OUTAGE)
         .promise(is_allowed, || "the allowed connection to tcp/5432 failed".into())
         .invariant(is_refused, || "the forbidden connection to tcp/22 was opened".into())
         .took("rules enforced", took, None))

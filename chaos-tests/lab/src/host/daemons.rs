@@ -169,6 +169,11 @@ impl Host {
         unixctl::ask(&self.switch_control(), &vec![("revalidator/wait", Vec::new()); 2]).map(drop)
     }
 
+    /// Removes the cached flows, which otherwise stay for 10 s after their last packet.
+    pub(crate) fn purge_cache(&self) -> Result<()> {
+        unixctl::ask(&self.switch_control(), &[("revalidator/purge", Vec::new())]).map(drop)
+    }
+
     /// Whether this version of the switch has the `ovs-appctl` command.
     fn switch_knows(&self, command: &str) -> Result<bool> {
         let all = unixctl::ask(&self.switch_control(), &[("list-commands", Vec::new())])?;

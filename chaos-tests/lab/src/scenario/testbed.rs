@@ -240,7 +240,10 @@ impl Testbed {
         for host in std::mem::take(&mut self.drained) {
             self.ask(&["host", "undrain", &host.to_string()])?;
         }
-        self.wait_settled()
+        self.wait_settled()?;
+        // The announcements of hosts that returned are still cached, which a new laboratory's are not. A
+        // switch learns from a cached flow up to 100 ms late.
+        self.lab.running_hosts().try_for_each(Host::purge_cache)
     }
 
     fn grow(&mut self, pool: u8, hosts: u8) -> Result<()> {

@@ -85,6 +85,21 @@ fn a_flood_is_limited_and_delays_no_neighbour_also_after_flows_were_restored() {
     });
 }
 
+/// Each change of the fail mode empties the switch's table, often while the leader writes flows with meters.
+#[test]
+fn a_switch_keeps_its_meters_through_changes_of_the_fail_mode() {
+    end_to_end!(|| {
+        let mut lab = stage::cluster(1, 2)?;
+        stage::create(&lab, "blue", SUBNET)?;
+        boot(&mut lab, "web", HOME)?;
+        for mode in ["enforce", "off"].repeat(5) {
+            change(&lab, &format!("firewall set blue --mode {mode}"))?;
+            assert!(!lab.asterctl(&["verify"])?.stdout.contains("meter"), "{mode}");
+        }
+        lease_of(&lab, "web").map(drop)
+    });
+}
+
 fn assert_flood_is_limited(lab: &Lab) -> Result<()> {
     lease_of(lab, "noisy")?;
     lab.wait_for_revalidation()?;

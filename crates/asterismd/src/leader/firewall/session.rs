@@ -25,7 +25,7 @@ use tokio::{
 use tracing::debug;
 
 use super::answers::answer;
-use crate::leader::openflow::Connection;
+use crate::leader::openflow::{Connection, is_about_meter};
 
 /// Switches report no added or edited flows, so they are dumped this often.
 const CHECK: Duration = Duration::from_secs(5);
@@ -34,6 +34,9 @@ const SHARE: u32 = 20;
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 /// The same factor while somebody waits for the counters.
 const SHARE_WHEN_ASKED: u32 = 4;
+/// A switch that empties its table during a write refuses that write, since the meters go too. That happens
+/// at each change of the fail mode. Only a switch that refuses so many writes in a row has no meters.
+const METER_ATTEMPTS: u8 = 4;
 
 /// One version of a network's firewall and subnet.
 pub struct Rules {
@@ -81,7 +84,7 @@ pub struct Report {
     pub forgeries: BTreeMap<u16, Forgery>,
     /// Only a later dump or an offer changes them.
     pub claims: Claims,
-    /// The switch has refused a meter, so this connection writes its table without them.
+    /// The switch keeps refusing a meter, so its table is written without them.
     pub lacks_meters: bool,
 }
 
@@ -100,6 +103,8 @@ struct Dumps {
     /// Whether this connection has tied the flows for DHCP to their meters. A restarted switch restores such
     /// flows without them, and no dump shows whether a flow is older than its meter.
     are_requests_metered: bool,
+    /// The writes in a row that the switch has refused because of a meter.
+    meter_refusals: u8,
     /// The flows that keep the switch from recording while its records are full.
     pauses: Vec<Flow>,
     /// The cookies of learned flows that the next bundle deletes.
@@ -134,6 +139,12 @@ impl Report {
     }
 }
 
+impl Dumps {
+    fn lacks_meters(&self) -> bool {
+        self.meter_refusals >= METER_ATTEMPTS
+    }
+}
+
 impl Table {
     /// The cookies of what a switch has learned under an older table, and must forget.
     fn outdates(&self, old: &Self) -> Vec<u64> {
@@ -148,6 +159,20 @@ impl Table {
         cookies
     }
 
+    fn flows(&self, dumps: &Dumps) -> Vec<Flow> {
+        let Self { rules, ports, .. } = self;
+        let mut flows = if rules.is_filtering() { compile(self.policy(), ports) } else { Vec::new() };
+        if let Some(server) = &rules.dhcp {
+            flows = with_dhcp(flows, self.policy(), &server.subnet, &server.assignments, ports);
+        }
+        flows = with_loop_guard(flows, self.policy(), ports);
+        if dumps.lacks_meters() {
+            flows.retain(|flow| flow.meter().is_none() && flow.controller_meter().is_none());
+        }
+        flows.extend(dumps.pauses.iter().cloned());
+        flows
+    }
+
     fn policy(&self) -> &Policy {
         self.rules.policy.get_or_init(|| Policy::of(&self.rules.firewall))
     }
@@ -158,10 +183,7 @@ impl Session {
     pub async fn run(mut self, mut calls: mpsc::Receiver<Connection>) {
         let mut call = calls.recv().await;
         while let Some(connection) = call.take() {
-            self.tell(|it| {
-                (it.is_connected, it.table) = (true, None);
-                it.lacks_meters = it.refusal.is_some_and(SwitchError::is_about_meter);
-            });
+            self.tell(|it| (it.is_connected, it.table) = (true, None));
             tokio::select! {
                 newer = calls.recv() => call = newer,
                 Err(error) = self.serve(connection) => {
@@ -189,7 +211,9 @@ impl Session {
             if let Some(table) = table {
                 let old = compiled.replace(Arc::clone(&table));
                 if !old.as_ref().is_some_and(|old| Arc::ptr_eq(old, &table)) {
-                    mirror.want(self.flows(&table, &dumps));
+                    // The switch may have room for meters again.
+                    dumps.meter_refusals = dumps.meter_refusals.min(METER_ATTEMPTS - 1);
+                    mirror.want(table.flows(&dumps));
                     dumps.stale.extend(old.iter().flat_map(|old| table.outdates(old)));
                     dumps.is_table_new = true;
                 }
@@ -217,15 +241,25 @@ impl Session {
                     renewal = Instant::now() + LEASE_RENEWAL;
                 }
                 if may_write && !changes.is_empty() {
-                    if Meters::are_used_by(&changes) {
-                        let meters = connection.dump_meters().await?;
-                        connection.send(meters.needed_by(&changes)).await?;
-                    }
-                    if self.write(&mut connection, changes).await? {
-                        mirror.commit();
-                        dumps.stale.clear();
-                        dumps.closed.clear();
-                        (has_table, dumps.are_requests_metered) = (true, true);
+                    match self.write(&mut connection, changes).await {
+                        Ok(false) => {}
+                        Ok(true) => {
+                            mirror.commit();
+                            dumps.stale.clear();
+                            dumps.closed.clear();
+                            (has_table, dumps.are_requests_metered) = (true, true);
+                            if !dumps.lacks_meters() {
+                                dumps.meter_refusals = 0;
+                            }
+                        }
+                        Err(error) if is_about_meter(&error) && !dumps.lacks_meters() => {
+                            debug!(%error, "writing flows again");
+                            dumps.meter_refusals += 1;
+                            mirror.want(table.flows(&dumps));
+                            (due, renewal) = (start, start);
+                            continue;
+                        }
+                        Err(error) => return Err(error),
                     }
                 }
                 let unused = take(&mut dumps.unused_meters);
@@ -233,7 +267,10 @@ impl Session {
                     connection.send(unused).await?;
                 }
                 if has_table && !self.report.borrow().has(&table) {
-                    self.tell(|it| (it.table, it.failure, it.refusal) = (Some(table), None, None));
+                    self.tell(|it| {
+                        (it.table, it.failure, it.refusal) = (Some(table), None, None);
+                        it.lacks_meters = dumps.lacks_meters();
+                    });
                 }
             }
             // A frame of a guest costs only its answer, and no comparison of tables.
@@ -277,6 +314,10 @@ impl Session {
     /// Returns whether the bundle was committed. The leader may lose its right while it is sent.
     async fn write(&self, connection: &mut Connection, changes: Vec<Request<'_>>) -> Result<bool> {
         debug!(changes = changes.len(), "writing flows");
+        if Meters::are_used_by(&changes) {
+            let meters = connection.dump_meters().await?;
+            connection.send(meters.needed_by(&changes)).await?;
+        }
         connection.prepare(changes).await?;
         let may_write = self.orders.has_changed().is_ok() && self.orders.borrow().may_write;
         if may_write {
@@ -285,20 +326,6 @@ impl Session {
             connection.discard().await?
         }
         Ok(may_write)
-    }
-
-    fn flows(&self, table: &Table, dumps: &Dumps) -> Vec<Flow> {
-        let Table { rules, ports, .. } = table;
-        let mut flows = if rules.is_filtering() { compile(table.policy(), ports) } else { Vec::new() };
-        if let Some(server) = &rules.dhcp {
-            flows = with_dhcp(flows, table.policy(), &server.subnet, &server.assignments, ports);
-        }
-        flows = with_loop_guard(flows, table.policy(), ports);
-        if self.report.borrow().lacks_meters {
-            flows.retain(|flow| flow.meter().is_none() && flow.controller_meter().is_none());
-        }
-        flows.extend(dumps.pauses.iter().cloned());
-        flows
     }
 
     /// Reads the bridge, and reports what it shows.
@@ -320,7 +347,7 @@ impl Session {
             dumps.unused_meters = meters.unused_by(mirror.table());
         }
         if replace(&mut dumps.pauses, pause_records(&counters)) != dumps.pauses {
-            mirror.want(self.flows(table, dumps));
+            mirror.want(table.flows(dumps));
         }
         let floods = dumps.load.above(self.connection_limit, &counters.tracked, now);
         let accidents = dumps.accidents.observe(&counters, now);

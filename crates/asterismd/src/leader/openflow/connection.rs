@@ -1,4 +1,5 @@
-//! One OpenFlow connection. After any error it is dropped, which also discards an open bundle.
+//! One OpenFlow connection. After an error it is dropped, which also discards an open bundle. Only a refusal
+//! [about a meter](is_about_meter) leaves it usable.
 
 use std::{collections::BTreeMap, mem::take, pin::Pin, time::Duration};
 
@@ -6,7 +7,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use asterism_deadline::timeout;
 use asterism_dhcp::MAX_FRAME_BYTES;
 use asterism_firewall::{MAX_PORTS, Meters};
-use asterism_openflow::{Decoded, FlowStats, Reply, Request, decode};
+use asterism_openflow::{Decoded, FlowStats, Reply, Request, SwitchError, decode};
 use asterism_ovsdb::connection::Stream;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf, split};
 
@@ -38,6 +39,11 @@ struct Reader {
     has_lost_flow: bool,
     /// The frames that guests have sent to the leader, by port.
     frames: BTreeMap<u16, Vec<Vec<u8>>>,
+}
+
+/// Whether the switch has refused a meter, or a flow whose meter is missing.
+pub fn is_about_meter(error: &anyhow::Error) -> bool {
+    error.downcast_ref().copied().is_some_and(SwitchError::is_about_meter)
 }
 
 impl Connection {
@@ -102,7 +108,11 @@ impl Connection {
     /// Opens a bundle and fills it. The barrier brings out each refusal: a commit would skip those flows.
     pub async fn prepare(&mut self, mut changes: Vec<Request<'_>>) -> Result<()> {
         changes.insert(0, Request::OpenBundle);
-        self.send(changes).await
+        let prepared = self.send(changes).await;
+        if prepared.as_ref().is_err_and(is_about_meter) {
+            self.discard().await?;
+        }
+        prepared
     }
 
     pub async fn commit(&mut self) -> Result<()> {
@@ -116,7 +126,9 @@ impl Connection {
     /// Waits until there is something for [`Self::attend`] or [`Self::take_frames`]. Cancel safe.
     pub async fn news(&mut self) -> Result<()> {
         while self.reader.echo.is_empty() && !self.reader.has_lost_flow && self.reader.frames.is_empty() {
-            self.reader.next().await?;
+            if let Some(Decoded { reply: Reply::Error(error), .. }) = self.reader.next().await? {
+                return Err(error.into());
+            }
         }
         Ok(())
     }
@@ -152,9 +164,16 @@ impl Connection {
 
 impl Reader {
     async fn reply_to(&mut self, xid: u32) -> Result<Reply> {
+        let mut refusal = None;
         loop {
-            if let Some(found) = self.next().await?.filter(|it| it.xid == xid) {
-                return Ok(found.reply);
+            let Some(found) = self.next().await? else { continue };
+            if let Reply::Error(error) = found.reply {
+                // After a meter, the remaining answers are read too.
+                let first = *refusal.get_or_insert(error);
+                ensure!(first.is_about_meter(), first);
+            }
+            if found.xid == xid {
+                return refusal.map_or(Ok(found.reply), |error| Err(error.into()));
             }
         }
     }
@@ -187,14 +206,14 @@ impl Reader {
         self.received += message.length;
         ensure!(self.received <= self.limit, "the switch sent more than {} bytes at once", self.limit);
         match &message.reply {
-            Reply::Error(error) => return Err((*error).into()),
             Reply::Echo(body) => {
                 self.echo.clear();
                 Request::EchoReply(body).encode(message.xid, &mut self.echo);
             }
             Reply::FlowRemoved { .. } => self.has_lost_flow = true,
             Reply::Hello | Reply::EchoReply | Reply::PacketIn { .. } | Reply::Other => {}
-            Reply::Features { .. }
+            Reply::Error(_)
+            | Reply::Features { .. }
             | Reply::Flows { .. }
             | Reply::Meters { .. }
             | Reply::Barrier

@@ -22,7 +22,7 @@ use tokio::{
 };
 use tracing::warn;
 
-pub use self::connection::Connection;
+pub use self::connection::{Connection, is_about_meter};
 use self::listener::{Callers, Listener};
 use crate::{config::FirewallConfig, keys::credentials::Credentials};
 

@@ -27,9 +27,10 @@ pub struct PoolLanes {
 }
 
 struct PoolLane {
-    /// Dropping the lane aborts them; the outcome of their calls is then unknown. This must happen before the
-    /// session ends, or they would report its loss.
-    tasks: JoinSet<()>,
+    /// Dropping the lane aborts it. This must happen before the session ends, or it would report that loss.
+    _report: JoinSet<()>,
+    /// Dropping the lane aborts them too; their outcome is then unknown.
+    calls: JoinSet<()>,
     session: Option<Arc<PoolSession>>,
     label: String,
     span: Span,
@@ -63,10 +64,12 @@ impl PoolLanes {
         Self { access, inbox, counters, pools: BTreeMap::new() }
     }
 
-    /// Connects a pool with its access from the state.
+    /// Connects a pool with its access from the state. The calls of an earlier session run to their end,
+    /// since the reconciler gives their hosts no other call until it has their outcome.
     pub fn connect(&mut self, pool: PoolId, state: &NetworkState) {
         let label = state.pool_label(pool);
         let span = info_span!("pool", %pool, label);
+        let calls = self.pools.remove(&pool).map(|earlier| earlier.calls).unwrap_or_default();
         let mut tasks = JoinSet::new();
         let session = match self.open(pool, state) {
             Ok(session) => {
@@ -82,7 +85,7 @@ impl PoolLanes {
                 None
             }
         };
-        self.pools.insert(pool, PoolLane { session, label, span, tasks });
+        self.pools.insert(pool, PoolLane { session, label, span, calls, _report: tasks });
     }
 
     fn open(&self, id: PoolId, state: &NetworkState) -> Result<PoolSession, String> {
@@ -122,7 +125,7 @@ impl PoolLanes {
         let Some(lane) = self.pools.get_mut(&pool) else { return };
         let Some(session) = lane.session.clone() else { return };
         // Removes tasks that have ended.
-        while let Some(ended) = lane.tasks.try_join_next() {
+        while let Some(ended) = lane.calls.try_join_next() {
             if let Err(failed) = ended {
                 error!(%pool, %failed, "a task of a pool failed");
             }
@@ -135,7 +138,7 @@ impl PoolLanes {
             counters.called(&label, &outcome);
             send(&inbox, Event::PoolCalled { pool, ticket, outcome }).await;
         };
-        lane.tasks.spawn(make.instrument(lane.span.clone()));
+        lane.calls.spawn(make.instrument(lane.span.clone()));
     }
 }
 

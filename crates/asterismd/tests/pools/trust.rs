@@ -1,12 +1,12 @@
 //! Tests the CA that a pool's hosts trust, while other controllers or the cluster change it.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, time::Duration};
 
 use asterism_api::v1::{self, Severity, check_pool_request::Subject};
 use asterism_model::CertificateFingerprint;
 use asterism_pki::{Authority, Keys, Subject as Holder, files};
 use asterism_xapi::fingerprint_of_pem;
-use asterism_xapi_sim::{Simulator, Value};
+use asterism_xapi_sim::{Effect, Fault, Simulator, Value};
 
 use super::{create_network, installed, pool, tunnels, until_true, with_pool};
 
@@ -112,9 +112,15 @@ async fn pools_follow_when_the_clusters_ca_is_changed() {
     until_true("the old one is there again", || trusted(&pool) == Some(old)).await;
 
     let issued = authority.issue_timeless(&Holder::Ovsdb).unwrap();
+    // The leader logs in again while a host runs a call.
+    pool.inject(Fault::new(Effect::Slow(Duration::from_secs(3))).of_method("tunnel.create").times(1));
+    create_network(&mut replica, "red").await;
+    until_true("a call is under way", || pool.calls_under_way("tunnel.create") > 0).await;
     files::replace_pair(replica.dir(), "ovsdb", &issued).unwrap();
     until_true("the new one is there", || trusted(&pool) == Some(new)).await;
     for host in ["h1", "h2"] {
         assert_eq!(pool.certificates(host)[FILE], authority.certificate_pem(), "{host}");
     }
+    create_network(&mut replica, "teal").await;
+    until_true("both hosts get further calls", || tunnels(&pool, "teal").len() == 2).await;
 }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
-use asterism_pki::{Authority, Certificate, Issued, PkiError, Subject, files};
+use asterism_pki::{Authority, Certificate, HostCa, Issued, PkiError, Subject, files};
 use clap::Args;
 
 use crate::{
@@ -88,8 +88,7 @@ pub fn issue(dir: &Path, authority: &Authority, subject: &Subject, days: i64) ->
     let mut issued = authority.issue(subject, now(), days).map_err(problem)?;
     if *subject == Subject::Ovsdb {
         let former = files::read_certificates(&files::certificate_path(dir, &subject.common_name()));
-        let links = former.iter().flatten().skip(1).filter(|it| !it.is_signed_by(it));
-        issued.certificate_pem.extend(links.map(Certificate::to_pem));
+        issued.certificate_pem.extend(HostCa::links(&former.unwrap_or_default()).map(Certificate::to_pem));
         issued.certificate_pem += authority.certificate_pem();
     }
     Ok(issued)

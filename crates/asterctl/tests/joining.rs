@@ -316,6 +316,7 @@ async fn a_new_ca_for_hosts_locks_a_removed_controller_out_and_a_new_key_of_a_ho
     all.ok(&as_removed);
     all.eventually("asterctl check certs | grep 'replaced CA: p1/a'").await;
 
+    all.ok("cp controllers.pem first-ca.pem");
     // These files have a new key too, as after a reinstallation.
     all.start_host();
     all.exits(1, &as_removed, "");
@@ -323,6 +324,11 @@ async fn a_new_ca_for_hosts_locks_a_removed_controller_out_and_a_new_key_of_a_ho
     all.ok("asterctl host update p1/a --new-key --wait committed");
     all.program(3).await;
     all.eventually("! asterctl check certs | grep p1/a").await;
+
+    // The host returns with an older disk.
+    all.ok("cp first-ca.pem controllers.pem");
+    all.restart_host();
+    all.eventually("asterctl check certs | grep 'replaced CA: p1/a'").await;
 }
 
 /// Follows "Change the CA" in CERTIFICATES.md.

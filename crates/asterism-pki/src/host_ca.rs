@@ -41,6 +41,11 @@ impl HostCa {
         Ok(Self { authority: authority.pair(), ovsdb })
     }
 
+    /// The certificates of a controller's chain by which former CAs have certified later ones.
+    pub fn links(shown: &[Certificate]) -> impl Iterator<Item = &Certificate> {
+        shown.iter().skip(1).filter(|it| !it.is_signed_by(it))
+    }
+
     /// A CA that replaces `former`. `shown` is the chain that controllers show so far.
     ///
     /// # Errors
@@ -54,13 +59,12 @@ impl HostCa {
         let (authority, link) = former.successor(now, days)?;
         let Issued { certificate_pem, key_pem } = authority.issue(&Subject::Ovsdb, now, days)?;
         let own = Certificate::from_pem("the new certificate", certificate_pem.as_bytes())?;
-        let earlier = shown.iter().skip(1).filter(|it| !it.is_signed_by(it)).cloned();
         let replacement = Replacement {
             key: PrivateKey::read("the new key", key_pem.as_bytes())?,
             probe: former.certify_again(&own, &Subject::Ovsdb)?,
             own,
             authority: Certificate::from_pem("the new CA", authority.certificate_pem().as_bytes())?,
-            links: [link].into_iter().chain(earlier).collect(),
+            links: [link].into_iter().chain(Self::links(shown).cloned()).collect(),
         };
         let former = Certificate::from_pem("the former CA", former.certificate_pem().as_bytes())?;
         let checking = |source| PkiError::OpenSsl { doing: "checking the new certificate", source };

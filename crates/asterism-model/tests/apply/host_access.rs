@@ -69,6 +69,8 @@ fn a_replacement_locks_out_earlier_controllers_and_needs_its_own_refusals() {
     };
     replace(&mut state, 1);
     assert_eq!(refuse(&mut state, 1, A), [B]);
+    report(&mut state, HostAccessReport { relapsed: [A].into(), ..Default::default() });
+    assert_eq!(refuse(&mut state, 1, B), [A]);
 
     apply(&mut state, Operation::RecoverCluster { survivor: NodeId(1), lost: [NodeId(2)].into() });
     replace(&mut state, 1);

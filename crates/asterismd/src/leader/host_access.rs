@@ -2,12 +2,13 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    mem::take,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
 use asterism_model::{
-    CertificateFingerprint, FeatureLevel, Host, HostId, NetworkState, Operation,
+    FeatureLevel, Host, HostId, NetworkState, Operation,
     host_access::{HostAccessReport, HostKey, OtherKey},
 };
 use asterism_ovsdb::{Identity, KeyCheck, SessionConfig};
@@ -38,15 +39,21 @@ const KEYS_PER_REPORT: usize = 500;
 pub struct HostKeys {
     replica: Replica,
     unrecorded: Mutex<BTreeMap<HostId, HostKey>>,
+    /// The hosts with a new session. Each may have returned with an older disk, and so with a former CA.
+    returned: Mutex<BTreeSet<HostId>>,
 }
 
 impl HostKeys {
     pub fn new(replica: Replica) -> Self {
-        Self { replica, unrecorded: Mutex::default() }
+        Self { replica, unrecorded: Mutex::default(), returned: Mutex::default() }
     }
 
     fn unrecorded(&self) -> MutexGuard<'_, BTreeMap<HostId, HostKey>> {
         self.unrecorded.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn returned(&self) -> MutexGuard<'_, BTreeSet<HostId>> {
+        self.returned.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -56,6 +63,9 @@ impl KeyCheck for HostKeys {
         state.require_key_of(host, key)?;
         if state.host_access().keys.get(&host) != Some(&key) {
             self.unrecorded().insert(host, key);
+        }
+        if state.host_access().refusing.contains(&host) {
+            self.returned().insert(host);
         }
         Ok(())
     }
@@ -89,7 +99,7 @@ impl Recorder {
                 self.keys.unrecorded().iter().take(KEYS_PER_REPORT).map(|(id, key)| (*id, *key)).collect();
             if !keys.is_empty()
                 && self.state().level() >= FeatureLevel::HOST_ACCESS
-                && self.report(keys.clone(), None).await
+                && self.report(HostAccessReport { keys: keys.clone(), ..HostAccessReport::default() }).await
             {
                 self.keys.unrecorded().retain(|host, key| keys.get(host) != Some(key));
             }
@@ -99,36 +109,53 @@ impl Recorder {
     async fn record_refusals(&self) {
         loop {
             sleep(PROBES_EVERY).await;
-            if let Some(refusing) = self.probe_all().await.filter(|(_, hosts)| !hosts.is_empty()) {
-                self.report(BTreeMap::new(), Some(refusing)).await;
+            let mut returned = take(&mut *self.keys.returned());
+            let state = self.state();
+            let refuses = self.probe_all(&state, &returned).await.unwrap_or_default();
+            let Some(replacement) = &state.host_access().replacement else { continue };
+            let mut changed = refuses.clone();
+            changed.retain(|host, refuses| *refuses != state.host_access().refusing.contains(host));
+            let with = |answer: bool| changed.keys().copied().filter(|it| changed[it] == answer).collect();
+            let refusing = Some((replacement.authority, with(true)));
+            let report = HostAccessReport { refusing, relapsed: with(false), ..HostAccessReport::default() };
+            if changed.is_empty() || self.report(report).await {
+                returned.retain(|host| !refuses.contains_key(host));
             }
+            self.keys.returned().extend(returned.intersection(&state.host_access().refusing));
         }
     }
 
-    /// The new CA, and the hosts that have begun to refuse the former ones.
-    async fn probe_all(&self) -> Option<(CertificateFingerprint, BTreeSet<HostId>)> {
-        let (state, shown) = (self.state(), self.view.borrow().clone());
+    /// Whether each host refuses the former CAs, of those that may trust one or have `returned`. A host
+    /// without a clear answer is missing.
+    async fn probe_all(
+        &self,
+        state: &NetworkState,
+        returned: &BTreeSet<HostId>,
+    ) -> Option<BTreeMap<HostId, bool>> {
+        let shown = self.view.borrow().clone();
         let evidence = &shown.leading.as_ref()?.evidence;
-        let hosts = Vec::from_iter(state.hosts_trusting_former_ca().filter(|it| evidence.answers(it.id)));
+        let returned = state.hosts_with_tls().filter(|it| returned.contains(&it.id));
+        let hosts = state.hosts_trusting_former_ca().chain(returned);
+        let hosts = Vec::from_iter(hosts.filter(|it| evidence.answers(it.id)));
         hosts.first()?;
         let own = self.credentials.borrow().credentials.clone();
         // The status of this controller says why the secret can't be opened.
-        let probe = open_replacement(&state, own.keys.as_ref()).ok()??.probe();
+        let probe = open_replacement(state, own.keys.as_ref()).ok()??.probe();
         let probe = Identity { certificate_pem: probe.certificate_pem.into(), key_pem: probe.key_pem.into() };
-        let probes = Vec::from_iter(hosts.iter().map(|host| self.refusing(&state, &own, &probe, host)));
-        let refusing: Vec<_> = stream::iter(probes).buffer_unordered(PROBES_AT_A_TIME).collect().await;
-        Some((state.host_access().replacement.as_ref()?.authority, refusing.into_iter().flatten().collect()))
+        let probes = Vec::from_iter(hosts.iter().map(|host| self.refuses(state, &own, &probe, host)));
+        let answers: Vec<_> = stream::iter(probes).buffer_unordered(PROBES_AT_A_TIME).collect().await;
+        Some(answers.into_iter().flatten().collect())
     }
 
-    /// The host's id if it refuses the probe. TLS 1.3 may report that as a broken connection, so a refusal
-    /// counts only before and after a connection that the host accepts.
-    async fn refusing(
+    /// The host's id, and whether it refuses the probe. TLS 1.3 may report that as a broken connection, so a
+    /// refusal counts only before and after a connection that the host accepts.
+    async fn refuses(
         &self,
         state: &NetworkState,
         own: &Credentials,
         probe: &Identity,
         host: &Host,
-    ) -> Option<HostId> {
+    ) -> Option<(HostId, bool)> {
         let config = SessionConfig { tls: own.static_hosts.clone(), ..self.sessions.clone() };
         let usual = session_config(&config, own.identity.as_ref(), host.id, state).ok()?;
         let mut probing = usual.clone();
@@ -136,18 +163,16 @@ impl Recorder {
         for (config, must_pass) in [(&probing, false), (&usual, true), (&probing, false)] {
             let checked =
                 timeout(PROBE_DEADLINE, asterism_ovsdb::check(host.ovsdb.clone(), config)).await.ok()?;
-            (checked.is_ok() == must_pass).then_some(())?;
+            if checked.is_ok() != must_pass {
+                return checked.is_ok().then_some((host.id, false));
+            }
         }
-        Some(host.id)
+        Some((host.id, true))
     }
 
     /// Whether the report is in the log.
-    async fn report(
-        &self,
-        keys: BTreeMap<HostId, HostKey>,
-        refusing: Option<(CertificateFingerprint, BTreeSet<HostId>)>,
-    ) -> bool {
-        let operation = Operation::RecordHostAccess(HostAccessReport { epoch: self.epoch, keys, refusing });
+    async fn report(&self, report: HostAccessReport) -> bool {
+        let operation = Operation::RecordHostAccess(HostAccessReport { epoch: self.epoch, ..report });
         let proposed = self.keys.replica.propose(operation, None, self.clock.wall(), PROPOSAL_DEADLINE).await;
         proposed.inspect_err(|error| debug!(%error, "the hosts' keys are not recorded yet")).is_ok()
     }

@@ -34,6 +34,9 @@ impl NetworkState {
         {
             self.host_access.refusing.extend(hosts.iter().filter(|host| self.hosts.contains_key(host)));
         }
+        for host in &report.relapsed {
+            self.host_access.refusing.remove(host);
+        }
         Ok(Effect::Done)
     }
 

@@ -61,6 +61,9 @@ pub struct HostAccessReport {
     pub keys: BTreeMap<HostId, HostKey>,
     /// The hosts that refuse the CAs before this one.
     pub refusing: Option<(CertificateFingerprint, BTreeSet<HostId>)>,
+    /// The hosts that accept a former CA again, as after a restore of their disks.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub relapsed: BTreeSet<HostId>,
 }
 
 /// A machine at a host's address that has another key than that host.

@@ -144,3 +144,17 @@ fn a_port_beside_the_tunnels_and_an_old_switch_are_reported() {
     let conflicts = world.leader().reconciler.lanes()[3].conflicts.join("");
     assert!(conflicts.contains("too old for the firewall of bridge ast1"), "{conflicts}");
 }
+
+#[test]
+fn a_switch_that_is_too_old_for_rules_cuts_its_vms_off_unless_the_firewall_fails_open() {
+    let (mut world, old) = (world(""), HostId(4));
+    world.hosts.get_mut(&old).unwrap().edit(|rows| rows.ovs_version = Some("2.9.0".into()));
+    world.changed(old);
+    world.operate("level 8");
+    for (line, is_shut) in [("firewall n mode=enforce", true), ("firewall n fail=open", false)] {
+        world.operate(line);
+        world.settle();
+        let firewall = world.hosts[&old].rows.firewalls.get(&NETWORK);
+        assert_eq!(firewall.is_some_and(|it| it.is_secure && it.controller.is_none()), is_shut, "{line}");
+    }
+}

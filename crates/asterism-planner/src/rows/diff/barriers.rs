@@ -27,7 +27,9 @@ impl HostDiffer<'_> {
                 continue;
             }
             self.compare_host_ports(row, network, bridge);
-            if let Some(shown) = observed.firewalls.get(&network).filter(|shown| shown.bridge == row) {
+            if let Some(shown) = observed.firewalls.get(&network).filter(|shown| shown.bridge == row)
+                && !observed.lacks_protected_ports
+            {
                 self.compare_seals(network, shown, must_be_sealed(target, network, Some(shown)));
             }
         }

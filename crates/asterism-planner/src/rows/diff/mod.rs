@@ -62,12 +62,11 @@ pub enum Conflict {
     )]
     /// Shared tunnels need QinQ (802.1ad), so the host can't carry the network.
     NoQinq { network: NetworkId, name: String },
-    /// The host carries the network without rules.
     #[error(
         "its Open vSwitch is too old for the firewall of bridge {name}; upgrade it to {} or later",
         OvsVersion::OLDEST
     )]
-    /// The switch is too old for firewalls. The host carries the network without rules.
+    /// The switch is too old for firewalls. Its VMs are cut off if the firewall fails closed.
     NoFirewall { network: NetworkId, name: String },
     #[error("the interface name {name} is taken by an object that is not Asterism's; rename or remove it")]
     InterfaceNameTaken { network: NetworkId, name: String },

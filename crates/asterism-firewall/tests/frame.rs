@@ -69,6 +69,19 @@ impl Path {
         self.ip(17, 6, words(&[from, to, 8, 0]))
     }
 
+    /// A UDP datagram over IPv4 in two fragments. The userspace datapath joins none below 1,200 bytes.
+    pub fn udp_fragments(self, from: u16, to: u16) -> [Vec<u8>; 2] {
+        const FIRST: u16 = 1400;
+        let whole = self.ip(17, 6, [words(&[from, to, FIRST + 8, 0]), vec![0; FIRST.into()]].concat());
+        let (headers, (first, last)) = (&whole[..34], whole[34..].split_at(FIRST.into()));
+        [(first, 0x2000), (last, FIRST / 8)].map(|(part, place)| {
+            let mut frame = [headers, part].concat();
+            frame[16..22].copy_from_slice(&words(&[20 + part.len() as u16, to, place]));
+            seal(&mut frame[14..34], 10, &[]);
+            frame
+        })
+    }
+
     /// `kinds` has the type for each family.
     pub fn icmp(self, kinds: [u8; 2], id: u16, body: &[u8]) -> Vec<u8> {
         let (protocol, kind) = if self.ips[0].is_ipv4() { (1, kinds[0]) } else { (58, kinds[1]) };

@@ -35,6 +35,20 @@ fn a_deny_of_a_prefix_holds_for_vms_and_an_allow_does_not() {
     }
 }
 
+/// Only the first fragment has the ports, and no guest can join the datagram without it.
+#[test]
+fn fragments_do_not_evade_a_deny_of_their_port_in_any_order() {
+    let rules = [rule("dns deny any any udp/53")];
+    let mut switch = Switch::with(&policy(json!({ "default": "allow", "rules": rules })));
+    for (port, is_allowed) in [(53, false), (54, true)] {
+        let [first, last] = v4(WEB, DB).udp_fragments(40_000, port);
+        // The switch releases a fragment only with the next packet that it tracks.
+        let frames = [&first, &last, &last, &first, &v4(WEB, NEAR).udp(1, 1)];
+        let copies = frames.map(|frame| switch.copies(WEB, frame)).concat();
+        assert_eq!(copies.iter().any(|it| it.port == DB && it.bytes >= first.len()), is_allowed, "{port}");
+    }
+}
+
 #[test]
 fn without_a_firewall_a_guest_claims_no_address_of_another_vm() {
     let policy = policy(json!({}));

@@ -74,7 +74,7 @@ fn migrated_vms_are_found_with_and_without_a_leader() {
     });
 }
 
-/// Without a XAPI pool the firewall fails closed, and with this seed each host has VMs behind it.
+/// With this seed, each host has VMs behind the firewall.
 #[test]
 fn a_closed_firewall_lets_nothing_pass_while_hosts_return_without_a_leader() {
     end_to_end!(|| {
@@ -90,6 +90,38 @@ fn a_closed_firewall_lets_nothing_pass_while_hosts_return_without_a_leader() {
         let options =
             Options { seed: 3, duration_s: 7, faults, pools: 1, xapi_pools: 0, ..Options::default() };
         run_and_check("firewall", &options, plan).map(drop)
+    });
+}
+
+/// With this seed, the firewall is that of the network with the gateway. A deletion is undone without a
+/// leader, and a backup is restored with one.
+#[test]
+fn nothing_forbidden_passes_through_resets_restarts_a_deletion_and_a_restore() {
+    end_to_end!(|| {
+        let faults = [
+            (0, 9_000, "backup-restore"),
+            (300, 0, "rules"),
+            (600, 0, "xapi-restart"),
+            (1_000, 0, "switch-restart"),
+            (2_500, 1_500, "network-delete"),
+            (3_500, 2_500, "kill-all"),
+            (4_000, 0, "xapi-restart"),
+            (4_500, 0, "switch-restart"),
+        ];
+        let plan = faults.into_iter().zip(0_u8..).map(|((at_ms, lasts_ms, fault), place)| Planned {
+            place: place.into(),
+            at_ms,
+            lasts_ms,
+            fault: fault.into(),
+            seed: place.into(),
+        });
+        // A fault of the VLAN gives the run a gateway.
+        let names = faults.iter().map(|(.., name)| *name).chain(["vlan-block"]);
+        let faults = Some(names.map(String::from).collect());
+        let options = Options { seed: 3, duration_s: 11, faults, pools: 2, hosts: 2, ..Options::default() };
+        let report = run_and_check("isolation", &options, Some(plan.collect()))?;
+        assert!(report.promises.iter().any(|it| it.of.ends_with("1 restored")), "{report}");
+        Ok(())
     });
 }
 

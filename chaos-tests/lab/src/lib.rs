@@ -74,4 +74,4 @@ pub use tool::{Output, Tool};
 pub use vm::{Cidr, MTU_DEFAULT, Vm, VmSpec};
 pub use web::{Browser, WebServer};
 pub use worker::{Ending, Worker};
-pub use xapi::{XAPI_PASSWORD, XAPI_USER, XapiPool};
+pub use xapi::{SwitchReset, XAPI_PASSWORD, XAPI_USER, XapiPool};

@@ -10,7 +10,7 @@ use asterism_lab::{
 };
 
 use super::{
-    Breakage, Options, TIMEOUT,
+    Options, TIMEOUT,
     setup::{BYSTANDER, MAIN, OTHER},
 };
 
@@ -31,11 +31,6 @@ pub(super) fn network(options: &Options) -> &'static str {
     }
 }
 
-/// With `closed`, each start of a toolstack would pause VMs, for which the check of silences has no limit.
-pub(super) fn fails_open(options: &Options) -> bool {
-    options.xapi_pools > 0 && options.broken != Some(Breakage::FailsOpen)
-}
-
 pub(super) fn is_denied(vm: &Vm) -> bool {
     vm.name().starts_with(DENIED)
 }
@@ -53,9 +48,8 @@ pub(super) fn prepare(lab: &mut Lab, options: &Options) -> Result<()> {
     lab.silence_half_of_the_vms()?;
     let office = lab.office().map(|machine| format!("{}/32", machine.address()));
     let known = Vec::from_iter(allowed_vms(lab, network).map(|vm| lab.selector(vm)).chain(office)).join(" ");
-    let fail = if fails_open(options) { "open" } else { "closed" };
     for words in [
-        format!("set {network} --mode audit --default deny --fail {fail}"),
+        format!("set {network} --mode audit --default deny"),
         format!("group {network} known {known}"),
         format!("deny {network} {FIRST_RULE} --from known udp/{FORBIDDEN_PORT}"),
         format!("allow {network} probes --from known --to known udp"),
@@ -65,16 +59,18 @@ pub(super) fn prepare(lab: &mut Lab, options: &Options) -> Result<()> {
     Ok(())
 }
 
-/// Starts forbidden probes within each host and between hosts. Enforces the rules once all have been seen to
-/// arrive. Returns them with the time from which none may pass.
+/// Starts forbidden probes within each host, between hosts, and from the VLAN. Enforces the rules once all
+/// have been seen to arrive. Returns them with the time from which none may pass.
 pub(super) fn enforce(lab: &Lab, options: &Options) -> Result<(LeakProbe, Instant)> {
     let (network, began) = (network(options), Instant::now());
     let vms = Vec::from_iter(allowed_vms(lab, network));
     let from_caller =
         |pair: &[_]| if Vm::only_answers(pair[0]) { (pair[1], pair[0]) } else { (pair[0], pair[1]) };
     let mut pairs = Vec::from_iter(vms.windows(2).map(from_caller));
+    let outside = lab.site_machines().find(|machine| machine.spec().network == network);
     for vm in vms {
         pairs.push((lab.vm(&denied_beside(vm))?, vm));
+        pairs.extend(outside.map(|machine| (machine, vm)));
     }
     let probe = LeakProbe::start(&pairs, FORBIDDEN_INTERVAL)?;
     wait::until("all forbidden probes pass the audit", TIMEOUT, || {

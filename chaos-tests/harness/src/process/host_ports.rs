@@ -3,23 +3,37 @@
 
 use std::time::Duration;
 
-use asterism_lab::{Host, Lab, Result, wait};
+use asterism_lab::{Host, HostName, Result, wait};
+
+use super::world::World;
 
 /// Longer than the interval of the guests' broadcasts.
 const WATCH: Duration = Duration::from_secs(1);
 
-/// A pool makes its bridges before the leader can block their ports, so only later frames count there.
-pub(super) fn judge(lab: &Lab) -> Result<Result<(), String>> {
-    let hosts = Vec::from_iter(lab.running_hosts());
-    let excused = |host: &&Host| if lab.is_behind_xapi(host.name().pool) { frames(host) } else { Ok(0) };
-    let before = hosts.iter().map(excused).collect::<Result<Vec<_>>>()?;
+/// Judges all hosts at the end of a run.
+pub(super) fn judge(world: &World) -> Result<()> {
+    let hosts = Vec::from_iter(world.lab.running_hosts());
+    let excused = |host: &&Host| if has_had_open_bridges(world, host.name()) { frames(host) } else { Ok(0) };
+    let excused = hosts.iter().map(excused).collect::<Result<Vec<_>>>()?;
     wait::pause(WATCH);
-    for (host, before) in hosts.into_iter().zip(before) {
-        if let frames @ 1.. = frames(host)?.saturating_sub(before) {
-            return Ok(Err(format!("{frames} frames have entered {}", host.name())));
-        }
+    hosts.into_iter().zip(excused).try_for_each(|(host, excused)| judge_host(world, host, excused))
+}
+
+/// A switch that restarts loses its counters.
+pub(super) fn judge_before_restart(world: &World, host: HostName) -> Result<()> {
+    if has_had_open_bridges(world, host) { Ok(()) } else { judge_host(world, world.lab.host(host)?, 0) }
+}
+
+/// After a boot, a pool makes its bridges before the leader can block their ports.
+fn has_had_open_bridges(world: &World, host: HostName) -> bool {
+    world.lab.is_behind_xapi(host.pool) && world.emptied.contains(&host)
+}
+
+fn judge_host(world: &World, host: &Host, excused: u64) -> Result<()> {
+    if let frames @ 1.. = frames(host)?.saturating_sub(excused) {
+        world.record.judge("hosts outside", Err(format!("{frames} frames have entered {}", host.name())));
     }
-    Ok(Ok(()))
+    Ok(())
 }
 
 /// The frames for the own interfaces of the bridges with VMs.

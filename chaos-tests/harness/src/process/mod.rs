@@ -94,6 +94,9 @@ fn execute(
     let is_stale = options.broken == Some(Breakage::StaleReads);
     let stale = if is_stale { world.free_controllers() } else { Vec::new() };
     let mut traffic = Traffic::start(&world.client_pool, &record, site, options.seed, stale)?;
+    if nemesis::undoes_writes(options) {
+        traffic.rest();
+    }
     let faults_from_ms = record.now_ms();
     print(&format!("{:>7.1} s  faults begin", plan::seconds(faults_from_ms)));
     if let Some(broken) = options.broken {
@@ -112,7 +115,7 @@ fn execute(
         None => rest::reach(world, &monitors.probe, &monitors.broadcasters)?,
     };
     record.judge("addresses", addresses::judge(&world.lab, &leases));
-    record.judge("hosts outside", host_ports::judge(&world.lab)?);
+    host_ports::judge(world)?;
     let ended_ms = record.now_ms();
     traffic.end();
     let evidence = oracle::Evidence {

@@ -170,8 +170,8 @@ impl Record {
     pub fn record_event(&self, last: u64, place: u64, text: String) {
         let at_ms = self.now_ms();
         let mut seen = self.seen();
-        // A new listener may start after older events were discarded.
-        if last > 0 && place != last + 1 {
+        // A new listener may start after older events were discarded. A restore skips to the next billion.
+        if last > 0 && place != last + 1 && place != last.next_multiple_of(1_000_000_000) + 1 {
             seen.judge("events", at_ms, Err(format!("event {place} came after event {last}")));
         }
         let known = seen.events.entry(place).or_insert_with(|| text.clone()).clone();

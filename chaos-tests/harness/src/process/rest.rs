@@ -11,7 +11,11 @@ use asterism_lab::{HostName, Result, probe::Probe, scenario::Broadcasters, wait}
 use asterism_model::{NetworkState, backup::Backup, trunk::tag_of};
 use asterism_planner::Targets;
 
-use super::{nemesis, run_report::Waited, world::World};
+use super::{
+    nemesis,
+    run_report::Waited,
+    world::{Guarded, World},
+};
 
 /// Time limit for convergence. Covers reconnecting to a hung host and adding a new voter, with a debug build
 /// on a busy machine.
@@ -70,12 +74,16 @@ pub(super) fn reach(world: &mut World, probe: &Probe, broadcasters: &Broadcaster
 }
 
 fn is_healthy(world: &mut World) -> Result<(), String> {
+    nemesis::restore_network(world);
     world.plug_vms()?;
     // A controller whose disk failed late may have exited after the repair.
     world.supervise_controllers()?;
     replace_lost(world)?;
     if !world.unplugged.is_empty() {
         return Err(format!("the networks have not come back to {:?}", world.unplugged));
+    }
+    if world.guarded != Guarded::Present {
+        return Err("the deleted network is not restored".into());
     }
     replicas_are_equal(world)?;
     is_verified(world)

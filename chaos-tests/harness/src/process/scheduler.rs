@@ -137,6 +137,7 @@ impl<'a> Scheduler<'a> {
         world.supervise_controllers()?;
         nemesis::await_readmissions(world);
         nemesis::record_detours(world)?;
+        nemesis::restore_network(world);
         world.plug_vms()
     }
 }

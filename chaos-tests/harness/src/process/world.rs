@@ -23,6 +23,15 @@ pub(super) struct FaultWindow {
     pub until_ms: Option<u64>,
 }
 
+/// The states of the network with the firewall.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Guarded {
+    Present,
+    Deleted,
+    /// An operator restores it as soon as a controller leads.
+    Returning,
+}
+
 /// Dropped in this order: the controllers end before their disks do.
 pub(super) struct World {
     pub lab: Lab,
@@ -54,8 +63,10 @@ pub(super) struct World {
     pub rejoining: BTreeSet<u8>,
     /// Hosts that started with an empty database.
     pub emptied: BTreeSet<HostName>,
-    /// When the switch of a host was killed, which loses its flows.
-    pub restarts: Vec<(HostName, u64)>,
+    /// Whether the network with the firewall exists.
+    pub guarded: Guarded,
+    /// The number of backups whose restore was acknowledged.
+    pub rollbacks: usize,
     /// The port of a VLAN that a fault has made anew.
     pub replaced_port: Option<String>,
     /// The migrations in progress, by VM.
@@ -102,7 +113,8 @@ impl World {
             fault_windows: Vec::new(),
             rejoining: BTreeSet::new(),
             emptied: BTreeSet::new(),
-            restarts: Vec::new(),
+            guarded: Guarded::Present,
+            rollbacks: 0,
             replaced_port: None,
             migrating: BTreeMap::new(),
             migrations: Vec::new(),

@@ -8,6 +8,7 @@ use std::{
     net::{SocketAddr, TcpListener},
     path::PathBuf,
     sync::{Arc, Mutex, PoisonError},
+    time::Instant,
 };
 
 use asterism_xapi_sim::{
@@ -15,6 +16,7 @@ use asterism_xapi_sim::{
 };
 
 use crate::{
+    address::HostName,
     error::Result,
     files,
     host::{Host, SITE_NIC, site_bridge_commands},
@@ -33,11 +35,22 @@ pub(super) struct LabAgent {
     hosts: Mutex<BTreeMap<String, HostHandle>>,
     /// The NICs of the pool's VMs, by MAC.
     nics: Mutex<BTreeMap<String, Arc<Nic>>>,
+    resets: Mutex<Vec<SwitchReset>>,
+}
+
+/// A toolstack has reset its switch, which has lost its flows and its fail modes.
+#[derive(Clone, Copy, Debug)]
+pub struct SwitchReset {
+    pub host: HostName,
+    pub began: Instant,
+    /// When the switch listened for controllers again.
+    pub ended: Instant,
 }
 
 /// Access to one host.
 #[derive(Clone, Debug)]
 struct HostHandle {
+    name: HostName,
     netns: Netns,
     address: SocketAddr,
     dir: PathBuf,
@@ -48,6 +61,7 @@ struct HostHandle {
 impl LabAgent {
     pub fn learn(&self, host: &Host) -> Result<()> {
         let handle = HostHandle {
+            name: host.name(),
             netns: host.netns().clone(),
             address: SocketAddr::new(host.name().management().into(), 0),
             dir: host.dir().to_owned(),
@@ -65,6 +79,10 @@ impl LabAgent {
 
     fn nics(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, Arc<Nic>>> {
         self.nics.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn resets(&self) -> std::sync::MutexGuard<'_, Vec<SwitchReset>> {
+        self.resets.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Listens in the namespace of the host that has the address.
@@ -225,7 +243,12 @@ impl HostAgent for LabAgent {
     fn sdn_controller(&self, host: &AgentHost, controller: Option<&SdnController>) -> Result<(), AgentError> {
         let handle = self.handle(host)?;
         let done = match controller {
-            Some(SdnController { mode: SdnMode::Passive, authority }) => handle.listen(authority.as_deref()),
+            Some(SdnController { mode: SdnMode::Passive, authority }) => {
+                let began = Instant::now();
+                let done = handle.listen(authority.as_deref());
+                self.resets().push(SwitchReset { host: handle.name, began, ended: Instant::now() });
+                done
+            }
             // The laboratory has no external controller to connect to.
             Some(SdnController { mode: SdnMode::Active { .. }, .. }) | None => handle.stop_listening(),
         };

@@ -21,6 +21,7 @@ use crate::{
     host::Host,
 };
 use agent::LabAgent;
+pub use agent::SwitchReset;
 
 /// Port of XAPI behind stunnel.
 const HTTPS_PORT: u16 = 443;
@@ -64,6 +65,11 @@ impl XapiPool {
     /// The XAPI itself: its faults, its database, the calls that it served. Hosts are named `h1` and up.
     pub fn simulator(&self) -> &Simulator {
         &self.simulator
+    }
+
+    /// All resets of the pool's switches so far.
+    pub fn resets(&self) -> Vec<SwitchReset> {
+        self.agent.resets().clone()
     }
 
     /// A host joins, disabled at first.

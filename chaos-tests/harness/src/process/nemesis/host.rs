@@ -1,4 +1,5 @@
-//! Hosts die, reboot with an empty database, hang, lose a path, and have a loose cable. All switches stop.
+//! Hosts die, reboot with an empty database, hang, lose a path, and have a loose cable. Switches restart, or
+//! all stop.
 
 use std::time::Duration;
 
@@ -6,7 +7,7 @@ use asterism_lab::{Daemons, HostName, Result, Underlay};
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
 use crate::{
-    process::{Effect, oracle::MINUTE_MS},
+    process::{Effect, host_ports, oracle::MINUTE_MS},
     sim::Rng,
 };
 
@@ -26,6 +27,15 @@ pub(super) const REBOOT: Nemesis = Nemesis {
     lasts_ms: (0, 0),
     available: always,
     inject: reboot,
+};
+
+pub(super) const RESTART: Nemesis = Nemesis {
+    name: "switch-restart",
+    about: "a switch crashes, and starts again without its flows",
+    weight: 4,
+    lasts_ms: (0, 0),
+    available: always,
+    inject: restart_switch,
 };
 
 pub(super) const FREEZE: Nemesis = Nemesis {
@@ -49,8 +59,8 @@ pub(super) const HANG: Nemesis = Nemesis {
 fn kill(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let host = target!(world.pick_host(rng));
     world.keep_journal(host)?;
+    host_ports::judge_before_restart(world, host)?;
     world.record.begin(Effect::HostDown(host));
-    world.restarts.push((host, world.record.now_ms()));
     world.lab.kill_host(host)?;
     let heal = move |world: &mut World| {
         world.lab.revive_host(host)?;
@@ -68,11 +78,20 @@ fn kill(world: &mut World, rng: &mut Rng) -> Result<Injected> {
 fn reboot(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let host = target!(world.pick_host(rng));
     world.keep_journal(host)?;
+    host_ports::judge_before_restart(world, host)?;
     world.record.begin(Effect::HostDown(host));
-    world.restarts.push((host, world.record.now_ms()));
     world.lab.reboot_host(host)?;
     world.came_back_empty(host);
     Ok(Injected::passed(format!("{host} rebooted")))
+}
+
+fn restart_switch(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let host = target!(world.pick_host(rng));
+    host_ports::judge_before_restart(world, host)?;
+    let from_ms = world.record.now_ms();
+    world.lab.restart_vswitchd(host)?;
+    world.record.passed(Effect::HostDown(host), from_ms);
+    Ok(Injected::passed(format!("the switch of {host} restarted")))
 }
 
 fn freeze(world: &mut World, rng: &mut Rng) -> Result<Injected> {

@@ -15,6 +15,7 @@ mod reset;
 mod revert;
 mod sickness;
 mod sites;
+mod undo;
 mod vlan;
 
 use std::{
@@ -95,6 +96,7 @@ pub const ALL: &[&Nemesis] = &[
     &management::HOLD_BACK,
     &host::DEATH,
     &host::REBOOT,
+    &host::RESTART,
     &host::FREEZE,
     &host::HANG,
     &host::STOP,
@@ -114,6 +116,8 @@ pub const ALL: &[&Nemesis] = &[
     &requests::CONVERT,
     &requests::SHARE,
     &requests::RULES,
+    &undo::DELETE,
+    &undo::ROLLBACK,
     &pool::HANG,
     &pool::AWAY,
     &pool::MASTER,
@@ -221,6 +225,7 @@ pub(super) use clock::prepare as prepare_clock;
 pub(super) use members::replace;
 pub(super) use revert::await_readmissions;
 pub(super) use sites::{prepare as prepare_sites, record_detours, site_of};
+pub(super) use undo::{restore_network, undoes_writes};
 pub(super) use vlan::gateway_pool;
 
 #[cfg(test)]

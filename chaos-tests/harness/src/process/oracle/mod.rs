@@ -26,7 +26,7 @@ use asterism_lab::{
 };
 
 use super::{
-    firewall,
+    firewall, nemesis,
     record::{Seen, Violation},
     run_report::Promise,
     setup::{OTHER, preferred_host},
@@ -80,7 +80,8 @@ pub(super) fn judge(world: &mut World, evidence: &Evidence<'_>, timeline: &Timel
     };
     let bounds = bounds::judge(world);
     let records = records::judge(world)?;
-    let service = service::judge(world, evidence.faults_ms);
+    let has_writers = !nemesis::undoes_writes(&world.options);
+    let service = if has_writers { service::judge(world, evidence.faults_ms) } else { Ok(()) };
     let heard = evidence.calls.since(0, |_| true);
     let record = std::sync::Arc::clone(&world.record);
     let at_ms = record.now_ms();
@@ -155,7 +156,7 @@ fn promises(
         ("logs", format!("{} logs", world.client_pool.nodes().len())),
         ("bounds", format!("{controllers} controllers")),
         ("records", format!("{records} leaderships replayed")),
-        ("backups", "all backups taken".into()),
+        ("backups", format!("all backups taken; {} restored", world.rollbacks)),
         ("fences", format!("{fences} writes to {hosts} hosts")),
         ("foreign rows", format!("{hosts} hosts")),
         ("interfaces", format!("{} VMs, {} restored ones", world.lab.vms().count(), world.guests.len())),

@@ -23,6 +23,15 @@ pub(super) const IN_FLIGHT_MS: u64 = 300;
 pub(in crate::process) fn timeline(world: &World, evidence: &Evidence<'_>) -> Result<Timeline> {
     let mut faults = world.record.faults();
     faults.extend(evidence.stalls.iter().map(|(end, length)| stall(world.record.ms_at(*end), ms(*length))));
+    for pool in 1..=world.options.xapi_pools {
+        faults.extend(world.lab.xapi(pool)?.resets().into_iter().map(|reset| Fault {
+            effect: Effect::Reset(reset.host),
+            from_ms: world.record.ms_at(reset.began),
+            until_ms: world.record.ms_at(reset.ended),
+        }));
+    }
+    // The pools have reset their switches before the record began.
+    faults.retain(|fault| fault.until_ms > 0);
     let stalls = stalls(world, evidence, &faults)?;
     faults.extend(without_leader(world, evidence.faults_ms.0));
     faults.sort_by_key(|fault| fault.from_ms);
@@ -59,7 +68,6 @@ pub(in crate::process) fn timeline(world: &World, evidence: &Evidence<'_>) -> Re
     }
     let is_main_shared = is_main_shared(&world.options);
     let leaks = leaks(world, &evidence.leaks)?;
-    let opened = if firewall::fails_open(&world.options) { world.restarts.clone() } else { Vec::new() };
     let hosts_per_pool = world.options.hosts;
     let slowed_from_ms = slowed_from_ms(world)?;
     let (mut crossings, failbacks) = {
@@ -81,7 +89,7 @@ pub(in crate::process) fn timeline(world: &World, evidence: &Evidence<'_>) -> Re
         sick_ports,
         bfd_limits,
         leaks,
-        opened,
+        guarded: firewall::network(&world.options).into(),
         stalls,
         slowed_from_ms,
         crossings,
@@ -95,12 +103,14 @@ fn leaks(world: &World, arrivals: &[probe::Leak]) -> Result<Vec<Gap>> {
     let network = firewall::network(&world.options);
     let mut leaks: Vec<Gap> = Vec::new();
     for probe::Leak { from, to, arrived, .. } in arrivals {
-        let (pair, at_ms) = (format!("{from} -> {to}"), world.record.ms_at(*arrived));
+        let (pair, at_ms) = (Gap::pair_of(from, to), world.record.ms_at(*arrived));
+        let vms =
+            [from, to].into_iter().filter(|name| world.lab.site_machines().all(|it| it.name() != *name));
         match leaks.iter_mut().rfind(|leak| leak.pair == pair && at_ms <= leak.until_ms + STEP_MS) {
             Some(leak) => leak.until_ms = at_ms,
             None => leaks.push(Gap {
                 pair,
-                hosts: vec![world.host_of(from, at_ms)?, world.host_of(to, at_ms)?],
+                hosts: vms.map(|name| world.host_of(name, at_ms)).collect::<Result<_>>()?,
                 is_main: network == MAIN,
                 is_bystander: network == BYSTANDER,
                 from_ms: at_ms,

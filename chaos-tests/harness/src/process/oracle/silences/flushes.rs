@@ -37,6 +37,8 @@ impl Case<'_> {
         match fault.effect {
             Effect::Move(_) | Effect::Disabled(_) | Effect::Conversion | Effect::TunnelChange => true,
             Effect::Sick(_) | Effect::LinkDown(_) | Effect::VlanBroken(_) | Effect::VlanGone => true,
+            Effect::Deleted | Effect::Rollback => true,
+            Effect::Reset(_) => false,
             Effect::Stall => !is_short_stall(fault),
             Effect::SiteTransport => self.is_between_pools(),
             // The host or path has returned, and the leader steers the bonds back.

@@ -130,6 +130,9 @@ impl<'a> Case<'a> {
         if gap.is_main || gap.is_bystander {
             faults.retain(|fault| !fault.effect.converts());
         }
+        if gap.network() != timeline.guarded {
+            faults.retain(|fault| !matches!(fault.effect, Effect::Reset(_) | Effect::Deleted));
+        }
         let has_main_tunnels = gap.is_main || gap.is_bystander && timeline.is_main_shared;
         if !has_main_tunnels {
             faults.retain(|fault| {
@@ -232,6 +235,10 @@ impl<'a> Case<'a> {
             }
             Effect::Conversion => (with_leader(BFD_RESTART_MS), "a network is converted"),
             Effect::TunnelChange => (with_leader(TUNNEL_CHANGE_MS), "a network changes its tunnels"),
+            Effect::Reset(host) if is_own(host) => (self.recovered_at(fault), "the switch loses its rules"),
+            Effect::Deleted => (self.recovered_at(fault), "the network is deleted"),
+            Effect::Rollback => (self.recovered_at(fault), "a backup is restored"),
+            Effect::Reset(_) => return None,
             Effect::Stall => (fault.until_ms + BFD_RESTART_MS, "a switch gets no CPU"),
             Effect::SiteTransport if self.is_between_pools() => {
                 (self.recovered_at(fault), "the link between sites fails")
@@ -273,6 +280,7 @@ impl<'a> Case<'a> {
         let is_in_pool = |pool| failure.effect.unfit_hosts().iter().any(|host| host.pool == pool);
         let affects_standby = |other: &&Fault| {
             other.effect.converts()
+                || matches!(other.effect, Effect::Deleted | Effect::Rollback)
                 || other.effect == Effect::VlanGone && self.gateway_pool.is_some_and(is_in_pool)
                 || matches!(other.effect, Effect::Move(host) if is_in_pool(host.pool))
                 || other.effect.unfit_hosts().iter().any(|host| is_in_pool(host.pool))
@@ -319,6 +327,9 @@ impl<'a> Case<'a> {
             | Effect::Disabled(_)
             | Effect::Move(_)
             | Effect::Conversion
+            | Effect::Reset(_)
+            | Effect::Deleted
+            | Effect::Rollback
             | Effect::TunnelChange => self.postponed(fault.until_ms, noticed_at(fault) + REPAIR_MS, fault),
         }
     }
@@ -331,6 +342,8 @@ impl<'a> Case<'a> {
                 Effect::NoLeader | Effect::Unmanaged(_) | Effect::HostDown(_) | Effect::SiteManagement => {
                     true
                 }
+                Effect::Deleted | Effect::Rollback => true,
+                Effect::Reset(_) => false,
                 Effect::Stall => !is_short_stall(fault),
                 Effect::XapiDown(pool) if cause.effect == Effect::VlanGone => self.gateway_pool == Some(pool),
                 Effect::XapiDown(pool) => cause.effect.unfit_hosts().iter().any(|host| host.pool == pool),
@@ -405,6 +418,9 @@ fn noticed_at(fault: &Fault) -> u64 {
         | Effect::Disabled(_)
         | Effect::Conversion
         | Effect::TunnelChange
+        | Effect::Reset(_)
+        | Effect::Deleted
+        | Effect::Rollback
         | Effect::NoLeader
         | Effect::Stall
         | Effect::Migration

@@ -39,9 +39,9 @@ pub struct Timeline {
     /// The times in which forbidden probes arrived.
     #[serde(default)]
     pub leaks: Vec<Gap>,
-    /// When a host lost the flows of a firewall with `fail: open`.
+    /// The network with the firewall.
     #[serde(default)]
-    pub opened: Vec<(HostName, u64)>,
+    pub guarded: String,
     /// The stalls that touched only some pairs. Those of the whole machine are in `faults`.
     #[serde(default)]
     pub stalls: Vec<(Stalled, Fault)>,
@@ -152,6 +152,12 @@ pub enum Effect {
     Conversion,
     /// A request of an operator moves a network into, out of or between shared tunnels.
     TunnelChange,
+    /// XCP-ng's toolstack resets the host's switch, which loses the firewall's rules.
+    Reset(HostName),
+    /// The network with the firewall is deleted.
+    Deleted,
+    /// A backup is restored.
+    Rollback,
     /// No controller without a fault leads a majority without faults.
     NoLeader,
     /// A monitor or a switch got no CPU time.
@@ -253,6 +259,7 @@ impl Effect {
             Self::SiteTransport | Self::SiteManagement | Self::VlanGone | Self::VmsStopped(_) => Vec::new(),
             Self::Move(_) | Self::Conversion | Self::TunnelChange | Self::Stall => Vec::new(),
             Self::Migration | Self::VmPaused | Self::SwitchesStopped => Vec::new(),
+            Self::Reset(_) | Self::Deleted | Self::Rollback => Vec::new(),
         }
     }
 }
@@ -277,6 +284,9 @@ impl fmt::Display for Fault {
             Effect::Move(host) => write!(f, "a move to {host} begins"),
             Effect::Conversion => write!(f, "a conversion is requested"),
             Effect::TunnelChange => write!(f, "other tunnels are requested"),
+            Effect::Reset(host) => write!(f, "the switch of {host} is reset"),
+            Effect::Deleted => write!(f, "the network is deleted"),
+            Effect::Rollback => write!(f, "a backup is restored"),
             Effect::NoLeader => write!(f, "no healthy leader"),
             Effect::Stall => write!(f, "this machine stalls"),
             Effect::Migration => write!(f, "the VM migrates"),

@@ -173,7 +173,8 @@ check() {
     grep -oE '[0-9]+ tests? run: [0-9]+ passed' "$log" >>"$logs/results" || true
     if [ $status -ne 0 ]; then
         echo "== FAILED: $title"
-        grep -A 6 --no-group-separator -e ' panicked at ' -e '^✖ ' -e '^older.sh: ' "$log" | cut -c -300 || true
+        grep -A 6 --no-group-separator -e ' panicked at ' -e '^✖ ' -e '^older.sh: ' "$log" | cut -c -300 ||
+            tail -n 25 "$log" | cut -c -300
     fi >>"$logs/failed"
 }
 

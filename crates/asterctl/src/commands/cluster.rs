@@ -248,12 +248,12 @@ fn parse_budget(text: &str) -> Result<u32, String> {
 
 /// Continue without acknowledged changes that the controllers have lost.
 ///
-/// If the disks of most controllers were reverted, hosts or a refused controller may have changes that the
-/// cluster lacks. While hosts have them, the cluster changes nothing. This command discards the lost changes:
-/// the controller sets its data aside, hosts are configured from the cluster's state, and bridges of lost
-/// networks are removed, except those with VMs. Ids and VNIs of lost networks are never reused. Pending
-/// controllers must be invited again, under new ids, and drained ones may lead again. The command first lists
-/// what is lost, and the VMs that would lose their network.
+/// If the disks of most controllers were reverted, or a backup was restored onto new machines, hosts or a
+/// refused controller may have changes that the cluster lacks. While hosts have them, the cluster changes
+/// nothing. This command discards the lost changes: the controller sets its data aside, hosts are configured
+/// from the cluster's state, and bridges of lost networks are removed, except those with VMs. Ids and VNIs of
+/// lost networks are never reused. Drained controllers may lead again. Except after a restore, pending ones
+/// must be invited again, under new ids. The command first lists what is lost, and what changes for VMs.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

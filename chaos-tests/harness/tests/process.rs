@@ -93,8 +93,8 @@ fn a_closed_firewall_lets_nothing_pass_while_hosts_return_without_a_leader() {
     });
 }
 
-/// With this seed, the firewall is that of the network with the gateway. A deletion is undone without a
-/// leader, and a backup is restored with one.
+/// With this seed, the firewall is that of the network with the gateway. All controllers die while
+/// the network is deleted.
 #[test]
 fn nothing_forbidden_passes_through_resets_restarts_a_deletion_and_a_restore() {
     end_to_end!(|| {

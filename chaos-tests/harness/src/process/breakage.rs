@@ -142,8 +142,10 @@ impl Breakage {
                     world.lab.vms().find(|vm| firewall::is_denied(vm)).ok_or_else(|| nothing("denied VM"))?;
                 let host = world.lab.host(vm.host())?;
                 let bridge = bridge(world, host, &vm.spec().network)?;
-                // No flow outranks the entry in table 0. All frames then pass table 2.
-                let flow = format!("table=2,priority=65535,udp,tp_dst={FORBIDDEN_PORT},actions=NORMAL");
+                // No flow outranks the entry in table 0. All frames then pass table 2. The ports are sealed,
+                // so they get only frames that come from none.
+                let forward = "clone(load:0xffff->NXM_OF_IN_PORT[],NORMAL)";
+                let flow = format!("table=2,priority=65535,udp,tp_dst={FORBIDDEN_PORT},actions={forward}");
                 // The leader may happen to remove the first one before any probe.
                 host.ofctl("add-flow", &bridge, &flow)?;
                 wait::pause(Duration::from_millis(500));

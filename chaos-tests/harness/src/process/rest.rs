@@ -74,7 +74,7 @@ pub(super) fn reach(world: &mut World, probe: &Probe, broadcasters: &Broadcaster
 }
 
 fn is_healthy(world: &mut World) -> Result<(), String> {
-    nemesis::restore_network(world);
+    nemesis::restore_what_is_due(world);
     world.plug_vms()?;
     // A controller whose disk failed late may have exited after the repair.
     world.supervise_controllers()?;
@@ -82,8 +82,8 @@ fn is_healthy(world: &mut World) -> Result<(), String> {
     if !world.unplugged.is_empty() {
         return Err(format!("the networks have not come back to {:?}", world.unplugged));
     }
-    if world.guarded != Guarded::Present {
-        return Err("the deleted network is not restored".into());
+    if world.guarded != Guarded::Present || !world.due_backups.is_empty() {
+        return Err("the deleted network or a backup is not restored".into());
     }
     replicas_are_equal(world)?;
     is_verified(world)

@@ -137,7 +137,7 @@ impl<'a> Scheduler<'a> {
         world.supervise_controllers()?;
         nemesis::await_readmissions(world);
         nemesis::record_detours(world)?;
-        nemesis::restore_network(world);
+        nemesis::restore_what_is_due(world);
         world.plug_vms()
     }
 }

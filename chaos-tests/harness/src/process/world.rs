@@ -32,6 +32,13 @@ pub(super) enum Guarded {
     Returning,
 }
 
+/// The file of a backup.
+pub(super) struct SavedBackup {
+    pub file: String,
+    /// [`World::may_share`] when it was taken.
+    pub may_share: bool,
+}
+
 /// Dropped in this order: the controllers end before their disks do.
 pub(super) struct World {
     pub lab: Lab,
@@ -65,6 +72,8 @@ pub(super) struct World {
     pub emptied: BTreeSet<HostName>,
     /// Whether the network with the firewall exists.
     pub guarded: Guarded,
+    /// An operator restores these as soon as a controller leads.
+    pub due_backups: Vec<SavedBackup>,
     /// The number of backups whose restore was acknowledged.
     pub rollbacks: usize,
     /// The port of a VLAN that a fault has made anew.
@@ -114,6 +123,7 @@ impl World {
             rejoining: BTreeSet::new(),
             emptied: BTreeSet::new(),
             guarded: Guarded::Present,
+            due_backups: Vec::new(),
             rollbacks: 0,
             replaced_port: None,
             migrating: BTreeMap::new(),

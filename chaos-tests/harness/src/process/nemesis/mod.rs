@@ -225,7 +225,7 @@ pub(super) use clock::prepare as prepare_clock;
 pub(super) use members::replace;
 pub(super) use revert::await_readmissions;
 pub(super) use sites::{prepare as prepare_sites, record_detours, site_of};
-pub(super) use undo::{restore_network, undoes_writes};
+pub(super) use undo::{restore_what_is_due, undoes_writes};
 pub(super) use vlan::gateway_pool;
 
 #[cfg(test)]

@@ -1,18 +1,23 @@
 //! An operator deletes the network with the firewall and restores it, or restores a backup. Its VMs keep
 //! running, and must stay apart.
 
+use std::time::Duration;
+
+use asterism_api::v1::{Consistency, GetSettingsRequest};
 use asterism_lab::Result;
 
 use super::{Injected, Installed, Nemesis, always};
 use crate::{
     process::{
         Effect, Options, firewall,
-        world::{Guarded, World},
+        world::{Guarded, SavedBackup, World},
     },
     sim::Rng,
 };
 
-const WAIT: &str = "--wait committed --timeout 3s";
+const WAIT: &str = "--yes --wait committed --timeout 3s";
+/// No other fault begins or ends while the operator looks for a leader.
+const LOOK: Duration = Duration::from_millis(300);
 
 pub(super) const DELETE: Nemesis = Nemesis {
     name: "network-delete",
@@ -41,13 +46,13 @@ pub(in crate::process) fn undoes_writes(options: &Options) -> bool {
 }
 
 fn delete(world: &mut World, _: &mut Rng) -> Result<Injected> {
-    if world.guarded != Guarded::Present || world.record.leader().is_none() {
+    if world.guarded != Guarded::Present || !has_leader(world) {
         return Ok(Injected::Skipped("the network is deleted already, or no controller leads".into()));
     }
     let network = firewall::network(&world.options);
     world.guarded = Guarded::Deleted;
     world.record.begin(Effect::Deleted);
-    let answer = world.lab.ctl(&format!("network delete {network} --yes {WAIT}"));
+    let answer = world.lab.ctl(&format!("network delete {network} {WAIT}"));
     let heal = Box::new(|world: &mut World| {
         world.guarded = Guarded::Returning;
         Ok(())
@@ -56,17 +61,36 @@ fn delete(world: &mut World, _: &mut Rng) -> Result<Injected> {
     Ok(if answer.is_ok() { Injected::Installed(installed) } else { Injected::Indeterminate(installed) })
 }
 
-/// Tries once to bring the deleted network back, if that is due. A backup may have done so.
-pub(in crate::process) fn restore_network(world: &mut World) {
+/// Tries once to restore the deleted network and a backup, as far as that is due.
+pub(in crate::process) fn restore_what_is_due(world: &mut World) {
+    let is_returning = world.guarded == Guarded::Returning;
+    if !is_returning && world.due_backups.is_empty() || !has_leader(world) {
+        return;
+    }
     let (network, lab) = (firewall::network(&world.options), &world.lab);
-    if world.guarded == Guarded::Returning
-        && world.record.leader().is_some()
+    // A backup may have brought it back.
+    if is_returning
         && (lab.ctl(&format!("network restore {network} {WAIT}")).is_ok()
             || lab.ctl(&format!("network show {network} --timeout 1s")).is_ok())
     {
         world.guarded = Guarded::Present;
         world.record.end(Effect::Deleted);
     }
+    if let Some(backup) = world.due_backups.pop() {
+        let from_ms = world.record.now_ms();
+        let answer = lab.ctl(&format!("backup restore {} --yes --timeout 3s", backup.file));
+        // It may have taken effect without an answer.
+        world.record.passed(Effect::Rollback, from_ms);
+        world.may_share |= backup.may_share;
+        match answer {
+            Ok(_) => world.rollbacks += 1,
+            Err(_) => world.due_backups.push(backup),
+        }
+    }
+}
+
+fn has_leader(world: &World) -> bool {
+    world.query(GetSettingsRequest { consistency: Consistency::Linearizable.into() }, LOOK).is_ok()
 }
 
 fn back_up(world: &mut World, rng: &mut Rng) -> Result<Injected> {
@@ -77,14 +101,9 @@ fn back_up(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     if let Err(error) = world.lab.ctl(&format!("backup save {file} --timeout 3s")) {
         return Ok(Injected::Skipped(error.to_string()));
     }
-    let may_share = world.may_share;
+    let backup = SavedBackup { file, may_share: world.may_share };
     Ok(Installed::without_target("a backup is taken".into(), move |world| {
-        let from_ms = world.record.now_ms();
-        // Without a leader, it fails, or takes effect unacknowledged.
-        let answer = world.lab.ctl(&format!("backup restore {file} --yes --timeout 3s"));
-        world.rollbacks += usize::from(answer.is_ok());
-        world.record.passed(Effect::Rollback, from_ms);
-        world.may_share |= may_share;
+        world.due_backups.push(backup);
         Ok(())
     }))
 }

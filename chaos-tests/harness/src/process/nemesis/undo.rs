@@ -16,8 +16,7 @@ use crate::{
 };
 
 const WAIT: &str = "--yes --wait committed --timeout 3s";
-/// No other fault begins or ends while the operator looks for a leader.
-const LOOK: Duration = Duration::from_millis(300);
+const LOOK: Duration = Duration::from_secs(3);
 
 pub(super) const DELETE: Nemesis = Nemesis {
     name: "network-delete",
@@ -89,8 +88,10 @@ pub(in crate::process) fn restore_what_is_due(world: &mut World) {
     }
 }
 
+/// Asks only a majority without faults, since no other fault begins or ends while a call waits.
 fn has_leader(world: &World) -> bool {
-    world.query(GetSettingsRequest { consistency: Consistency::Linearizable.into() }, LOOK).is_ok()
+    let request = GetSettingsRequest { consistency: Consistency::Linearizable.into() };
+    2 * world.free_controllers().len() > world.members().len() && world.query(request, LOOK).is_ok()
 }
 
 fn back_up(world: &mut World, rng: &mut Rng) -> Result<Injected> {

@@ -242,7 +242,7 @@ fn run_and_check(name: &str, options: &Options, plan: Option<Vec<Planned>>) -> R
     Ok(run_report)
 }
 
-/// If a snapshot is synced but its directory's name is not, no replica starts after a `blackout`.
+/// If a snapshot is synced but its directory's name is not, no controller starts after a `blackout`.
 #[test]
 fn the_first_snapshot_survives_a_power_cut() {
     if !has_disks("the_first_snapshot_survives_a_power_cut") {

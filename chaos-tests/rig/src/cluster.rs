@@ -1,4 +1,4 @@
-//! Replicas as processes on loopback, with their files in a temporary directory.
+//! Controllers as processes on loopback, with their files in a temporary directory.
 
 use std::{
     collections::BTreeMap,
@@ -41,7 +41,7 @@ impl Cluster {
         cluster
     }
 
-    /// Replicas that run and belong to no cluster.
+    /// Controllers that run and belong to no cluster.
     pub fn waiting(nodes: &[u64], more: &str) -> Self {
         let mut cluster = Self::prepare(nodes, more);
         nodes.iter().for_each(|node| cluster.spawn(*node));

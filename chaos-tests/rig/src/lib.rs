@@ -1,8 +1,8 @@
 //! The rig for tests of the daemon and its clients. No part of the product.
 //!
 //! A [`Cluster`] is real `asterismd` processes on loopback. A [`Relay`] stands between a client and a
-//! replica, and injects faults. [`pool`] starts a simulated XCP-ng pool. Hosts' addresses in these tests must
-//! be local, because the leader connects to them.
+//! controller, and injects faults. [`pool`] starts a simulated XCP-ng pool. Hosts' addresses in these tests
+//! must be local, because the leader connects to them.
 
 #![allow(clippy::unwrap_used)]
 

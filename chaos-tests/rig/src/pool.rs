@@ -7,11 +7,11 @@ use asterism_xapi_sim::{HostSpec, Listen, PoolSpec, RecordingAgent, Simulator};
 
 use crate::Cluster;
 
-/// In no file of a replica, and in no log.
+/// In no file of a controller, and in no log.
 pub const PASSWORD: &str = "correct-horse-battery-staple";
 /// The label of the network that can carry tunnels. Its bridge is `xenbr1`.
 pub const ETH1: &str = "Pool-wide network associated with eth1";
-/// What a replica's configuration needs for pools.
+/// What a controller's configuration needs for pools.
 pub const SETTINGS: &str = "ovsdb.tls = { cert = \"ovsdb.pem\", key = \"ovsdb.key\" }\n";
 
 /// A pool of hosts `h1` to `hN` at 127.0.SEED.N; `h1` is master, and all have a NIC for tunnels.

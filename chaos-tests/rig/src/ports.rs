@@ -1,4 +1,4 @@
-//! Ports for replicas under test, which a configuration names before the replica has them.
+//! Ports for controllers under test, which a configuration names before the controller has them.
 
 use std::{
     net::{Ipv4Addr, SocketAddr, TcpListener},

@@ -1,5 +1,5 @@
-//! A gRPC proxy in front of a real replica. It fails calls on request, and can edit messages to show states
-//! that need real switches or an older version.
+//! A gRPC proxy in front of a real controller. It fails calls on request, and can edit messages to show
+//! states that need real switches or an older version.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -31,13 +31,13 @@ const PREFIX: usize = 5;
 #[derive(Debug, Clone)]
 pub enum Fault {
     None,
-    /// The call gets this answer, and does not reach the replica.
+    /// The call gets this answer, and does not reach the controller.
     Refuse(Status),
-    /// The call gets no answer, and does not reach the replica.
+    /// The call gets no answer, and does not reach the controller.
     Hang,
-    /// The call reaches the replica after this time.
+    /// The call reaches the controller after this time.
     Delay(Duration),
-    /// The replica carries out the call, and its answer is lost.
+    /// The controller carries out the call, and its answer is lost.
     LoseAnswer,
     /// A stream breaks off after this many messages.
     BreakAfter(usize),
@@ -49,7 +49,7 @@ impl Fault {
     }
 }
 
-/// To its client, a relay is one replica. It calls node 1 as the admin.
+/// To its client, a relay is one controller. It calls node 1 as the admin.
 pub struct Relay {
     pub address: String,
     script: Arc<Mutex<Script>>,
@@ -82,12 +82,12 @@ impl Relay {
     }
 
     fn start(cluster: &Cluster, server: Server) -> Self {
-        let replica = cluster.security("admin").endpoint(&cluster.addresses[&1].to_string()).unwrap();
-        let (replica, script) = (replica.connect_lazy(), Arc::<Mutex<Script>>::default());
+        let controller = cluster.security("admin").endpoint(&cluster.addresses[&1].to_string()).unwrap();
+        let (controller, script) = (controller.connect_lazy(), Arc::<Mutex<Script>>::default());
         let incoming = TcpIncoming::bind(([127, 0, 0, 1], 0).into()).unwrap().with_nodelay(Some(true));
         let (address, shared) = (incoming.local_addr().unwrap().to_string(), Arc::clone(&script));
         let service = tower::service_fn(move |request| {
-            let answer = pass(Arc::clone(&shared), replica.clone(), request);
+            let answer = pass(Arc::clone(&shared), controller.clone(), request);
             async { Ok::<_, Infallible>(answer.await.unwrap_or_else(Status::into_http)) }
         });
         let server = tokio::spawn(async { server.serve_with_incoming(service, incoming).await.unwrap() });
@@ -135,7 +135,7 @@ impl Relay {
 
 async fn pass(
     script: Arc<Mutex<Script>>,
-    replica: Channel,
+    controller: Channel,
     request: Request<Body>,
 ) -> Result<Response<Body>, Status> {
     let method = request.uri().path().rsplit('/').next().unwrap();
@@ -146,7 +146,8 @@ async fn pass(
         (fault, script.request_edits.get(method).cloned(), script.answer_edits.get(method).cloned())
     };
     let request = request.map(|body| Body::new(StreamBody::new(messages(body, request_edit))));
-    let answer = async { replica.oneshot(request).await.map_err(|error| Status::from_error(error.into())) };
+    let answer =
+        async { controller.oneshot(request).await.map_err(|error| Status::from_error(error.into())) };
     if let Fault::Delay(delay) = fault {
         tokio::time::sleep(delay).await;
     }

@@ -8,7 +8,7 @@ use crate::{
         alarm,
         apply::Apply,
         audit::Audit,
-        cluster, context,
+        backup, cluster, context, controller,
         events::Events,
         explain::Explain,
         export::Export,
@@ -16,11 +16,11 @@ use crate::{
         health::{CheckCluster, Doctor, Health, Status},
         host, leader,
         manual::{Completions, Manual},
-        member, network, pki,
+        network, pki,
         plan::Plan,
         pool,
         proxy::ServeProxy,
-        secrets, snapshot,
+        secrets,
         support_bundle::SupportBundle,
         top::Top,
         topology::ShowTopology,
@@ -85,8 +85,8 @@ pub enum Noun {
     #[command(subcommand)]
     Cluster(cluster::Verb),
     /// List, add, replace, remove or drain controllers
-    #[command(subcommand, name = "controller")]
-    Member(member::Verb),
+    #[command(subcommand)]
+    Controller(controller::Verb),
     /// Show or transfer leadership
     #[command(subcommand)]
     Leader(leader::Verb),
@@ -97,8 +97,8 @@ pub enum Noun {
     #[command(subcommand)]
     Secrets(secrets::Verb),
     /// Save, check and restore backups of the cluster state
-    #[command(subcommand, name = "backup")]
-    Snapshot(snapshot::Verb),
+    #[command(subcommand)]
+    Backup(backup::Verb),
     /// Manage pools of hosts
     #[command(subcommand)]
     Pool(pool::Verb),

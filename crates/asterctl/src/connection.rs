@@ -196,7 +196,7 @@ impl ConnectionArgs {
     }
 }
 
-/// Rejects a certificate that is expired or not valid yet, since every replica would refuse it.
+/// Rejects a certificate that is expired or not valid yet, since every controller would refuse it.
 fn require_valid(path: &Path, certificate: &Certificate, now: i64) -> Result<()> {
     if certificate.is_valid_at(now) {
         return Ok(());

@@ -25,7 +25,7 @@ impl Context {
     /// The results of these checks, also for the caller's certificate.
     ///
     /// # Errors
-    /// No replica answers.
+    /// No controller answers.
     pub async fn diagnose(&mut self, checks: &[Check]) -> Result<Report> {
         Ok(Report::ask(&mut self.client, checks, self.connection.own_certificate()).await?)
     }

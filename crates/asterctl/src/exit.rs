@@ -47,7 +47,7 @@ pub enum Problem {
     NotReached(String),
     /// A verification or check found a problem.
     NotWell(String),
-    /// The result is unknown, because no replica leads.
+    /// The result is unknown, because no controller leads.
     Unavailable(String),
     /// A dry run found changes.
     ChangesPending,

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use crate::setup::Setup;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn each_replica_refuses_a_revoked_certificate_and_ends_its_streams() {
+async fn each_controller_refuses_a_revoked_certificate_and_ends_its_streams() {
     let mut setup = Setup::of(Cluster::start(3, "").await);
     setup.cluster.issue("bob", AccessRole::Viewer);
     let mut clients = [1, 2, 3].map(|node| setup.cluster.client_of("bob", &[setup.cluster.addresses[&node]]));

@@ -87,9 +87,9 @@ test!(a_bundle_holds_all_that_helps_and_no_secret, |setup| {
     }
     names.sort();
     let expected = "cluster.json doctor.txt events.jsonl explain/blue.txt hosts.json logs/1-node1.log \
-        metrics/replica1.txt networks.json plan.json pools.json status.txt topologies.json verify.json version.txt";
+        metrics/controller1.txt networks.json plan.json pools.json status.txt topologies.json verify.json version.txt";
     assert_eq!(names.join(" "), expected);
-    for wanted in ["p1/a", "blue", "pool_added", "replica started", "asterism_raft_role"] {
+    for wanted in ["p1/a", "blue", "pool_added", "controller started", "asterism_raft_role"] {
         assert!(texts.contains(wanted), "{wanted} is missing");
     }
     let in_hex: String = PASSWORD.bytes().map(|byte| format!("{byte:02x}")).collect();

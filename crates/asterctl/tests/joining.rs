@@ -196,7 +196,7 @@ async fn tokens_form_a_cluster_work_once_and_leave_no_secret_on_a_node() {
     all.exits(3, &format!("asterctl controller add 1={} --token", all.addresses[0]), "runs, and needs none");
     all.exits(7, &format!("asterctl context join {admin} --name again"), "the token was used");
 
-    // The first replica in the token is dead.
+    // The first controller in the token is dead.
     all.processes.remove("c1").into_iter().for_each(kill);
     let (replaced, newest) = (all.invite("replace 1"), all.invite("replace 1"));
     all.exits(1, &format!("asterismd --config c4/node.toml {replaced}"), "was replaced");

@@ -1,5 +1,5 @@
-//! Runs the program against a real replica, real OVSDB servers and simulated pools. No host has a switch, so
-//! tunnels never come up; what needs them is tested in the laboratory.
+//! Runs the program against a real controller, real OVSDB servers and simulated pools. No host has a switch,
+//! so tunnels never come up; what needs them is tested in the laboratory.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,4 @@
-//! Three replicas with reverted, refused and copied data directories. Each test does what `doctor` prints.
+//! Three controllers with reverted, refused and copied data directories. Each test does what `doctor` prints.
 
 use std::{fs, path::PathBuf, process::Command};
 
@@ -9,7 +9,7 @@ use crate::setup::Setup;
 struct Three(Setup);
 
 impl Three {
-    /// Replica 1 leads. Node 4 is prepared.
+    /// Controller 1 leads. Node 4 is prepared.
     async fn start() -> Self {
         let mut cluster = Cluster::prepare(&[1, 2, 3, 4], "");
         (1..=3).for_each(|node| cluster.spawn(node));
@@ -50,7 +50,7 @@ impl Three {
         list.lines().skip(1).filter_map(|line| line.split_whitespace().next()).map(str::to_owned).collect()
     }
 
-    /// Waits until the replica has applied a pool, and has stored that it is committed.
+    /// Waits until the controller has applied a pool, and has stored that it is committed.
     async fn has_applied(&self, node: u64, pool: &str) {
         let words = format!("pool show {pool} --stale --endpoints {}", self.0.cluster.addresses[&node]);
         until(&words, async || self.0.run(&words).status.success().then_some(()).ok_or("not yet")).await;
@@ -109,7 +109,8 @@ impl Three {
         report
     }
 
-    /// Replica 1 has the pool `kept`. Replicas 2 and 3 have continued without it, and have the pool `new`.
+    /// Controller 1 has the pool `kept`. Controllers 2 and 3 have continued without it, and have the pool
+    /// `new`.
     async fn with_two_histories() -> Self {
         let mut three = Self::start().await;
         three.copy_running(3, 13);
@@ -177,7 +178,7 @@ async fn the_only_newer_copy_is_not_emptied() {
 }
 
 #[tokio::test]
-async fn a_refused_survivor_beside_an_emptied_replica_is_recovered() {
+async fn a_refused_survivor_beside_an_emptied_controller_is_recovered() {
     let mut three = Three::start().await;
     three.add_pool("kept").await;
     three.has_applied(3, "kept").await;
@@ -199,7 +200,7 @@ async fn a_refused_survivor_beside_an_emptied_replica_is_recovered() {
 }
 
 #[tokio::test]
-async fn copies_of_all_replicas_do_not_disturb_the_originals() {
+async fn copies_of_all_controllers_do_not_disturb_the_originals() {
     let mut three = Three::start().await;
     for (node, address) in (1..=3).zip(ports::free(3)) {
         three.copy_running(node, 10 + node);

@@ -78,7 +78,7 @@ test!(bad_input_is_refused_with_the_valid_values_and_changes_nothing, |setup| {
     assert_eq!(setup.ok("export"), before);
 });
 
-test!(an_operator_and_replicas_of_another_ca_are_not_trusted, |setup| {
+test!(an_operator_and_controllers_of_another_ca_are_not_trusted, |setup| {
     certificates::make(&setup.path("other"), [1]);
     for (options, sentence) in [
         ("--cert $DIR/other/admin.pem --key $DIR/other/admin.key", "another CA signed it"),

@@ -1,4 +1,4 @@
-//! A replica behind a relay, and the program run against it.
+//! A controller behind a relay, and the program run against it.
 
 use std::{
     fs,

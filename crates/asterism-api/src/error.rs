@@ -26,7 +26,8 @@ pub enum ApiError {
     /// The requested object does not exist.
     #[error("{0}")]
     NotFound(String),
-    /// Another replica leads, or none does; nothing was proposed. The client asks the leader, or tries again.
+    /// Another controller leads, or none does; nothing was proposed. The client asks the leader, or tries
+    /// again.
     #[error("{}", match .leader {
         Some((node, address)) => format!("this controller does not lead: ask controller {node} at {address}"),
         None => "no leader answers: an election is running, or a majority of the controllers is down".to_owned(),
@@ -39,14 +40,14 @@ pub enum ApiError {
         None => "the leader was replaced before it answered".to_owned(),
     })]
     LeaderReplaced { leader: Option<(NodeId, String)> },
-    /// The leader refuses this replica, which may have been removed. Nothing was proposed; the client asks
-    /// another replica.
+    /// The leader refuses this controller, which may have been removed. Nothing was proposed; the client asks
+    /// another controller.
     #[error("the leader refuses this controller: {0}")]
     ForwardingDenied(String),
-    /// This replica is no member any more. The client asks one that is.
+    /// This controller is no member any more. The client asks one that is.
     #[error("this controller was removed from its cluster: stop it, and ask controller {} at {address}", .member.0)]
     Removed { member: NodeId, address: String },
-    /// The replica that the request is for can't be connected; nothing happened.
+    /// The controller that the request is for can't be connected; nothing happened.
     #[error("controller {} does not answer", .node.0)]
     NoAnswer { node: NodeId },
     /// The leader can't reach a majority; nothing happened.
@@ -90,7 +91,7 @@ pub enum ApiError {
     },
     #[error("this controller is shutting down")]
     ShuttingDown,
-    /// The process is about to exit, for example after a disk failure. The client asks another replica.
+    /// The process is about to exit, for example after a disk failure. The client asks another controller.
     #[error("this controller has stopped: {0}")]
     Stopped(String),
     /// A bug, reported verbatim.
@@ -246,7 +247,7 @@ fn classify(refusal: &Refusal) -> (Code, &'static str) {
         | Refusal::HostListed { .. }
         | Refusal::HostOutOfService { .. }
         | Refusal::HostPreferred { .. }
-        | Refusal::HostDisabled { .. }
+        | Refusal::HostDrained { .. }
         | Refusal::HostNotEncrypting { .. }
         | Refusal::OtherHostPreferred { .. } => (Code::FailedPrecondition, "host"),
 
@@ -323,9 +324,9 @@ mod tests {
         }
     }
 
-    /// Clients must not treat this failure as final, since other replicas can answer.
+    /// Clients must not treat this failure as final, since other controllers can answer.
     #[test]
-    fn a_replica_whose_disk_failed_sends_callers_to_others() {
+    fn a_controller_whose_disk_failed_sends_callers_to_others() {
         let failure = Failure::from_status(&ApiError::Stopped("can't sync the log".into()).into());
         assert_eq!((failure.class, failure.reason.as_str()), (Class::Unavailable, "stopped"));
     }

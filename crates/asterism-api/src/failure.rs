@@ -13,7 +13,7 @@ pub enum Class {
     Refused,
     /// An object does not exist; nothing changed.
     NotFound,
-    /// No replica answers, none leads, or there is no quorum. Nothing changed; try again.
+    /// No controller answers, none leads, or there is no quorum. Nothing changed; try again.
     Unavailable,
     /// No answer in time: a write may have happened. Check the state, or retry with the same request id.
     OutcomeUnknown,
@@ -27,15 +27,15 @@ pub enum Class {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
     pub class: Class,
-    /// See `ErrorDetail.reason`; empty if the failure is not from a replica.
+    /// See `ErrorDetail.reason`; empty if the failure is not from a controller.
     pub reason: String,
     /// The invalid field, or an empty string.
     pub field: String,
     /// A sentence for people; names the field where there is one.
     pub message: String,
-    /// The leader's address, when the asked replica does not lead.
+    /// The leader's address, when the asked controller does not lead.
     pub leader: Option<String>,
-    /// The replica refused a value of the request as invalid, not as a conflict with the state.
+    /// The controller refused a value of the request as invalid, not as a conflict with the state.
     pub is_invalid: bool,
     /// The gRPC library refused an oversized message, before any handler could give a reason.
     pub is_too_large: bool,
@@ -55,12 +55,12 @@ impl Failure {
         }
     }
 
-    /// Whether a replica gave this reason.
+    /// Whether a controller gave this reason.
     pub fn is(&self, reason: Reason) -> bool {
         self.reason == reason.into_str()
     }
 
-    /// Whether a replica of an older version does not have the call.
+    /// Whether a controller of an older version does not have the call.
     pub fn is_unknown_call(&self) -> bool {
         self.class == Class::Internal && self.reason.is_empty()
     }
@@ -97,13 +97,14 @@ impl fmt::Display for Failure {
 
 impl std::error::Error for Failure {}
 
-/// A status without a detail was not made by a replica: tonic's, for a connection that broke, or a proxy's.
+/// A status without a detail was not made by a controller: tonic's, for a connection that broke, or a
+/// proxy's.
 fn class_of(status: &Status, detail: Option<&ErrorDetail>) -> Class {
-    let is_from_replica = detail.is_some();
+    let is_from_controller = detail.is_some();
     match status.code() {
         Code::NotFound => Class::NotFound,
         Code::Unavailable => Class::Unavailable,
-        Code::Unknown | Code::Cancelled | Code::Internal if !is_from_replica => Class::Unavailable,
+        Code::Unknown | Code::Cancelled | Code::Internal if !is_from_controller => Class::Unavailable,
         Code::DeadlineExceeded | Code::Cancelled | Code::Aborted | Code::Unknown => Class::OutcomeUnknown,
         Code::PermissionDenied | Code::Unauthenticated => Class::NotPermitted,
         Code::InvalidArgument

@@ -2,7 +2,7 @@
 //!
 //! [`v1`] is generated. [`convert`] reads requests and writes answers, and [`labels`] resolves XAPI
 //! networks. A failure is an [`ApiError`] on the server and a [`Failure`] on the client. asterctl and
-//! forwarding replicas use the [`client`]. The service itself is in asterismd.
+//! forwarding controllers use the [`client`]. The service itself is in asterismd.
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
@@ -22,7 +22,7 @@ pub use reason::Reason;
 
 /// Messages and service as generated from `proto/asterism/admin/v1`.
 #[allow(clippy::pedantic, clippy::wildcard_enum_match_arm, clippy::cast_lossless, missing_docs)]
-// A replica's status is much larger than the alternative error text, but an answer has only a few of them.
+// A controller's status is much larger than the alternative error text, but an answer has only a few of them.
 #[allow(clippy::large_enum_variant)]
 pub mod v1 {
     tonic::include_proto!("asterism.admin.v1");
@@ -30,10 +30,10 @@ pub mod v1 {
     pub use admin_client::AdminClient;
     pub use admin_server::{Admin, AdminServer};
 
-    impl Replica {
+    impl Controller {
         /// Its own report, if it has answered.
-        pub fn reachable(&self) -> Option<&ReplicaStatus> {
-            let Some(replica::Status::Reachable(status)) = &self.status else { return None };
+        pub fn reachable(&self) -> Option<&ControllerStatus> {
+            let Some(controller::Status::Reachable(status)) = &self.status else { return None };
             Some(status)
         }
 
@@ -48,7 +48,7 @@ pub mod v1 {
         }
     }
 
-    impl ReplicaStatus {
+    impl ControllerStatus {
         /// Its `data_dir`, if the disk there hangs.
         pub fn hung_disk(&self) -> Option<&str> {
             Some(self.vitals.as_ref()?.hung_disk.as_str()).filter(|dir| !dir.is_empty())
@@ -66,11 +66,11 @@ pub mod v1 {
     pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/asterism.bin"));
 }
 
-/// The DNS name in every replica's certificate: what clients verify, whichever address they dial.
+/// The DNS name in every controller's certificate: what clients verify, whichever address they dial.
 pub const SERVER_NAME: &str = "controller.asterism";
 
-/// Marks a forwarded request. The receiver answers it or reports that it does not lead, so two replicas that
-/// consider each other the leader do not forward in a loop.
+/// Marks a forwarded request. The receiver answers it or reports that it does not lead, so two controllers
+/// that consider each other the leader do not forward in a loop.
 pub const FORWARDED: &str = "asterism-forwarded";
 
 /// In the leader's answers: the addresses of all members and invited controllers, separated by commas.

@@ -37,7 +37,8 @@ pub enum Reason {
     NotAVoter,
     NotTakenOver,
     QuorumAtRisk,
-    ReplicasTooOld,
+    #[strum(serialize = "replicas_too_old")]
+    ControllersTooOld,
     TooManyVoters,
     UnknownMember,
     WrongClock,

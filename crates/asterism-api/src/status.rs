@@ -29,7 +29,7 @@ pub(crate) fn with_detail(code: Code, message: &str, detail: &ErrorDetail) -> St
     Status::with_details(code, message, status.encode_to_vec().into())
 }
 
-/// The detail in a status; `None` if the status is not from a replica, for example from a proxy or tonic.
+/// The detail in a status; `None` if the status is not from a controller, for example from a proxy or tonic.
 pub(crate) fn detail(status: &Status) -> Option<ErrorDetail> {
     let details = RpcStatus::decode(status.details()).ok()?.details;
     let any = details.into_iter().find(|any| any.type_url == TYPE_URL)?;

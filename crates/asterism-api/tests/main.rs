@@ -1,4 +1,4 @@
-//! The client against a real replica, behind relays that fail in every way that it must tolerate.
+//! The client against a real controller, behind relays that fail in every way that it must tolerate.
 
 #![allow(clippy::unwrap_used)]
 
@@ -36,7 +36,7 @@ async fn the_leaders_address_is_followed_even_if_it_is_no_endpoint() {
 }
 
 #[tokio::test]
-async fn a_replica_that_leads_only_now_is_asked_again_at_once() {
+async fn a_controller_that_leads_only_now_is_asked_again_at_once() {
     let (_cluster, relays) = start::<2>().await;
     let [successor, other] = &relays;
     let mut client = Client::new(Relay::config(&relays)).unwrap();
@@ -49,7 +49,7 @@ async fn a_replica_that_leads_only_now_is_asked_again_at_once() {
 }
 
 #[tokio::test]
-async fn two_replicas_that_name_each_other_are_not_asked_in_circles() {
+async fn two_controllers_that_name_each_other_are_not_asked_in_circles() {
     let (_cluster, relays) = start::<2>().await;
     let [a, b] = &relays;
     a.fail(vec![not_leader(Some(b)); 100]);
@@ -60,8 +60,8 @@ async fn two_replicas_that_name_each_other_are_not_asked_in_circles() {
     assert_eq!(failure.class, Class::Unavailable);
     // Rounds are at least 20 ms apart.
     let rounds = usize::try_from(timeout.as_millis() / 20).unwrap() + 1;
-    for replica in [a, b] {
-        let calls = replica.calls().len();
+    for controller in [a, b] {
+        let calls = controller.calls().len();
         assert!(calls <= rounds, "{calls} calls: once a round, and with pauses between rounds");
     }
 }
@@ -80,7 +80,7 @@ async fn a_write_whose_answer_is_lost_takes_effect_once() {
 }
 
 #[tokio::test]
-async fn a_replica_that_hangs_is_passed_over() {
+async fn a_controller_that_hangs_is_passed_over() {
     let (mut cluster, relays) = start::<2>().await;
     relays[0].fail([Fault::Hang, Fault::Hang]);
     let mut client =
@@ -91,7 +91,7 @@ async fn a_replica_that_hangs_is_passed_over() {
 }
 
 #[tokio::test]
-async fn a_slow_answer_counts_while_other_replicas_are_asked() {
+async fn a_slow_answer_counts_while_other_controllers_are_asked() {
     let (mut cluster, relays) = start::<2>().await;
     let attempt_timeout = Duration::from_millis(200);
     let write = async |request_id, name| {
@@ -110,7 +110,7 @@ async fn a_slow_answer_counts_while_other_replicas_are_asked() {
 }
 
 #[tokio::test]
-async fn a_stopped_replica_is_passed_over() {
+async fn a_stopped_controller_is_passed_over() {
     let (mut cluster, relays) = start::<2>().await;
     relays[0].stop();
     let mut client = Client::new(Relay::config(&relays)).unwrap();
@@ -165,8 +165,8 @@ async fn a_read_without_any_answer_is_unavailable() {
 #[tokio::test]
 async fn a_write_without_an_identity_is_never_sent_twice() {
     let (_cluster, relays) = start::<2>().await;
-    for replica in &relays {
-        replica.fail([Fault::LoseAnswer]);
+    for controller in &relays {
+        controller.fail([Fault::LoseAnswer]);
     }
     let request = v1::WriteRequest::from(&add_pool("p1"));
     let failure = Client::new(Relay::config(&relays)).unwrap().call(request).await.unwrap_err();
@@ -202,8 +202,8 @@ async fn a_node_that_waits_to_join_is_passed_over_and_no_cluster_at_all_is_repor
     let mut client = Client::new(Relay::config(&relays)).unwrap();
     relays[0].fail([Fault::Refuse(ApiError::from(Refusal::NotInitialised).into())]);
     client.write(&add_pool("p1")).await.unwrap();
-    for replica in &relays {
-        replica.fail([Fault::Refuse(ApiError::from(Refusal::NotInitialised).into())]);
+    for controller in &relays {
+        controller.fail([Fault::Refuse(ApiError::from(Refusal::NotInitialised).into())]);
     }
     let failure = client.call(v1::ListPoolsRequest::default()).await.unwrap_err();
     assert_eq!((failure.class, failure.reason.as_str()), (Class::Refused, "not_initialised"));

@@ -46,6 +46,7 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("certificate", "KnownCertificate", &[Time("starts_ms ends_ms")]),
     ("cluster", "ClusterStatus", &[
         Named("ClusterView"),
+        Renamed("controllers", "replicas"),
         Hidden("feature_level secrets clock_ms recent_leaders failing_webhooks"),
         Hidden("silences maintenance_seconds lost_with diagnosis"),
         Computed("waiting_for", "Option<String>"),
@@ -53,7 +54,8 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
             doc: "Whether a majority of the voters answers; null before the cluster is initialised." },
     ]),
     ("cluster", "InvitedMember", &[Named("InvitedView"), Hidden("is_silent")]),
-    ("cluster", "ReplicaStatus", &[
+    ("cluster", "ControllerStatus", &[
+        Named("ReplicaStatusView"),
         Time("started_at_ms certificate_ends_ms"),
         Hidden("feature_level secrets_keys vitals digests lost_changes other_history loss_unknown"),
         Hidden("refusal duplicates times_deposed key_id host_access"),

@@ -1,6 +1,6 @@
 //! The HTTP API: JSON routes that are translated into calls of the gRPC admin service.
 //!
-//! This crate has no access rules and no state. A replica gives it a client of its own service, and
+//! This crate has no access rules and no state. A controller gives it a client of its own service, and
 //! `asterctl proxy` gives it a client of the cluster. `routes` lists the routes. The argument and result
 //! types of their handlers define both the behaviour and the OpenAPI document.
 
@@ -56,9 +56,9 @@ pub type Permits = Arc<dyn Fn(&str) -> Result<(), ApiError> + Send + Sync>;
 #[derive(Clone)]
 pub struct Backend {
     pub client: Client,
-    /// Only for display. The replicas check the certificate of `client`.
+    /// Only for display. The controllers check the certificate of `client`.
     pub identity: Identity,
-    /// Asked before a body is parsed. `None` where only the replicas behind `client` know the answer.
+    /// Asked before a body is parsed. `None` where only the controllers behind `client` know the answer.
     pub permits: Option<Permits>,
     /// Becomes true when the server stops. That ends event streams and waiting.
     pub stopped: watch::Receiver<bool>,

@@ -52,12 +52,12 @@ parameters! {
     PoolPath(Name) = required(Path, "pool", str::parse), (name());
     /// The host's name within its pool.
     HostName(Name) = required(Path, "host", str::parse), (name());
-    /// The replica's node id.
+    /// The controller's node id.
     NodePath(u64) = required(Path, "node", number), {"type": "integer"};
     /// The revision of a change.
     RevisionPath(u64) = required(Path, "revision", number), {"type": "integer"};
 
-    /// `stale` reads the contacted replica's own state, and works without a quorum.
+    /// `stale` reads the contacted controller's own state, and works without a quorum.
     Consistency(i32) = or_default(Query, "consistency", consistency),
         {"type": "string", "enum": ["linearizable", "stale"]};
     /// Only this network.

@@ -92,7 +92,7 @@ impl From<Failure> for Problem {
             Class::Internal => (StatusCode::INTERNAL_SERVER_ERROR, "internal"),
         };
         let reason = if failure.reason.is_empty() { class } else { &failure.reason };
-        // Replicas write `network/blue:mtu`, but a request concerns only one object.
+        // Controllers write `network/blue:mtu`, but a request concerns only one object.
         let field = failure.field.split_once(':').map_or(failure.field.as_str(), |(_, field)| field);
         let field = (!field.is_empty()).then(|| truncate(field));
         Self { field, ..Self::new(status, reason, &failure.message) }

@@ -119,7 +119,7 @@ routes! {
     /// Change the settings
     patch_settings: PATCH "/v1/settings" => configuration::patch::<SettingsPath>, ApplyConfiguration;
 
-    /// Show replicas, hosts, networks and alarms
+    /// Show controllers, hosts, networks and alarms
     get_status: GET "/v1/status" => diagnosis::status;
     /// List problems with their remedies
     get_diagnosis: GET "/v1/doctor" => diagnosis::doctor;
@@ -161,13 +161,13 @@ routes! {
     /// Allow a member to lead again
     undrain_member: POST "/v1/members/{node}/undrain" => members::undrain;
 
-    /// Show the replicas
+    /// Show the controllers
     get_cluster: GET "/v1/cluster" => cluster::status::<ClusterView>;
     /// Show the leader
     get_leader: GET "/v1/leader" => cluster::leader;
     /// Transfer leadership
     transfer_leader: POST "/v1/leader/transfer" => cluster::transfer, TransferLeadership;
-    /// Show the versions and feature levels of the replicas
+    /// Show the versions and feature levels of the controllers
     get_upgrade: GET "/v1/upgrade" => cluster::status::<UpgradeView>;
     /// Enable the features of a new version
     finalize_upgrade: POST "/v1/upgrade/finalize" => cluster::finalize;

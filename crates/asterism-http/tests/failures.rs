@@ -68,7 +68,7 @@ async fn bad_requests_are_explained_and_change_nothing() {
 async fn a_viewer_reads_and_changes_nothing() {
     let (cluster, _host, _) = start().await;
     cluster.issue("victor", AccessRole::Viewer);
-    let viewer = Caller::of_replica(&cluster, "victor");
+    let viewer = Caller::of_controller(&cluster, "victor");
     assert_eq!(viewer.get("/v1/whoami").await.expect(200)["role"], "viewer");
     viewer.get(BLUE).await.expect(200);
     for line in ["GET /v1/audit", "DELETE /v1/networks/blue", "POST /v1/hosts/p1/h1/drain"] {
@@ -80,7 +80,7 @@ async fn a_viewer_reads_and_changes_nothing() {
         viewer.send(line, json!("no object")).await.expect(403);
     }
     cluster.issue("olga", AccessRole::Operator);
-    let operator = Caller::of_replica(&cluster, "olga");
+    let operator = Caller::of_controller(&cluster, "olga");
     operator.send("PUT /v1/members/2", json!("no object")).await.expect(403);
     operator.send("PUT /v1/networks/blue", json!("no object")).await.expect(400);
 }
@@ -88,7 +88,7 @@ async fn a_viewer_reads_and_changes_nothing() {
 #[tokio::test]
 async fn the_configured_limits_apply() {
     let cluster = Cluster::start(1, "limits = { writes_per_second = 2, request_bytes = 65536 }").await;
-    let api = Caller::of_replica(&cluster, "admin");
+    let api = Caller::of_controller(&cluster, "admin");
     let problem = api.send("POST /v1/pools", json!(" ".repeat(65_537))).await.expect(413);
     assert!(problem["detail"].to_string().contains("at most 65536 bytes"), "{problem}");
     let answers =
@@ -117,6 +117,6 @@ async fn no_quorum_gives_503_and_a_lost_answer_gives_504_with_the_id_for_a_retry
     tokio::time::resume();
     let problem = answer.expect(504);
     let id = [("request-id", problem["request_id"].as_str().unwrap())];
-    let direct = Caller::of_replica(&cluster, "admin");
+    let direct = Caller::of_controller(&cluster, "admin");
     assert_eq!(direct.send_with("PUT /v1/pools/p2", &id, json!({})).await.json["changed"], true);
 }

@@ -1,4 +1,4 @@
-//! The behaviour of the routes, with a real replica. Each response's status and media type must be in the
+//! The behaviour of the routes, with a real controller. Each response's status and media type must be in the
 //! OpenAPI document. The laboratory's tests with foreign clients also check the schemas.
 
 #![allow(clippy::unwrap_used)]
@@ -23,10 +23,10 @@ use tower::ServiceExt as _;
 
 const BLUE: &str = "/v1/networks/blue";
 
-/// A replica with the pool `p1` of one host, and the network `blue`.
+/// A controller with the pool `p1` of one host, and the network `blue`.
 async fn start() -> (Cluster, Server, Caller) {
     let (cluster, host) = (Cluster::start(1, "").await, Server::start());
-    let admin = Caller::of_replica(&cluster, "admin");
+    let admin = Caller::of_controller(&cluster, "admin");
     admin.send("PUT /v1/pools/p1", json!({})).await.expect(201);
     let transports = json!({"storage": {"address": "10.20.1.1"}});
     let config = json!({"ovsdb": host.endpoint().to_string(), "transports": transports});
@@ -46,7 +46,7 @@ fn merged(mut object: Value, fields: &Value) -> Value {
 }
 
 enum Caller {
-    /// HTTPS to the replica's port.
+    /// HTTPS to the controller's port.
     Direct(client::Channel),
     /// The routes in this process, as in `asterctl proxy`.
     Proxy(Box<Client>),
@@ -59,7 +59,7 @@ struct Answer {
 }
 
 impl Caller {
-    fn of_replica(cluster: &Cluster, name: &str) -> Self {
+    fn of_controller(cluster: &Cluster, name: &str) -> Self {
         let endpoint = cluster.security(name).endpoint(&cluster.addresses[&1].to_string()).unwrap();
         Self::Direct(client::channel(endpoint.connect_lazy()))
     }

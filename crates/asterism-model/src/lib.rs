@@ -2,7 +2,7 @@
 //!
 //! Pure: no I/O, no clock, no randomness, no hash order. Everything here is a value that can be compared,
 //! ordered and stored. [`NetworkState`] is what the controllers agree on through Raft;
-//! [`NetworkState::apply`] is the only way to change it, and gives the same answer on every replica.
+//! [`NetworkState::apply`] is the only way to change it, and gives the same answer on every controller.
 //!
 //! Each folder imports only from those before it in this table, and never through this file.
 //! `tests/layers.rs` checks that.

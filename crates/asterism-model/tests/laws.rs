@@ -93,9 +93,9 @@ proptest! {
         }
     }
 
-    /// P9: a replica that applied all, and one that was restored from a snapshot on the way.
+    /// P9: a controller that applied all, and one that was restored from a snapshot on the way.
     #[test]
-    fn a_restored_replica_agrees_with_one_that_applied_all(steps in history(), snapshot_after in 0..70_usize) {
+    fn a_restored_controller_agrees_with_one_that_applied_all(steps in history(), snapshot_after in 0..70_usize) {
         let mut whole = NetworkState::default();
         let mut log = Vec::new();
         let mut snapshot = encode_state(&whole);

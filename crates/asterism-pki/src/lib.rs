@@ -1,8 +1,8 @@
 //! The cluster's CA and certificates, and the [`tls`] client for hosts.
 //!
-//! [`Authority`] signs for a [`Subject`]; [`Certificate`] parses any certificate, and replicas authorise by
-//! its [`Holder`]. [`Chain`] and [`PrivateKey`] read files in whatever form they are. [`files`] keeps pairs
-//! of certificate and key on disk, private and never overwritten. Never reads a clock: the time is an
+//! [`Authority`] signs for a [`Subject`]; [`Certificate`] parses any certificate, and controllers authorise
+//! by its [`Holder`]. [`Chain`] and [`PrivateKey`] read files in whatever form they are. [`files`] keeps
+//! pairs of certificate and key on disk, private and never overwritten. Never reads a clock: the time is an
 //! argument. Never listens or connects; the daemon decides about permissions.
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]

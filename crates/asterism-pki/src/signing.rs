@@ -1,5 +1,5 @@
 //! Checks with OpenSSL whether a CA may sign certificates, since hosts, switches and operators' tools use
-//! OpenSSL. TLS between replicas accepts any configured CA.
+//! OpenSSL. TLS between controllers accepts any configured CA.
 
 use openssl::{
     error::ErrorStack,

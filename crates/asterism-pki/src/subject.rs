@@ -10,7 +10,7 @@ const RSA_BITS: u32 = 3072;
 /// The subject of a certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Subject {
-    /// A replica, reached at these IP addresses or DNS names.
+    /// A controller, reached at these IP addresses or DNS names.
     Node { node: NodeId, addresses: Vec<String> },
     /// A person or a program that calls the cluster.
     Caller { name: Name, role: AccessRole },

@@ -1,4 +1,4 @@
-//! Join tokens (ADR 43). A token names the cluster's replicas, pins its CA, and has a random secret.
+//! Join tokens (ADR 43). A token names the cluster's controllers, pins its CA, and has a random secret.
 //!
 //! Two values are derived from the secret. The *proof* fetches a payload from the cluster, which knows only
 //! its digest. The *key* decrypts that payload, and is never sent.
@@ -17,7 +17,7 @@ use openssl::{
 
 use crate::{Certificate, Holder, PkiError};
 
-/// The ALPN name under which a replica accepts a connection without a client certificate.
+/// The ALPN name under which a controller accepts a connection without a client certificate.
 pub const PROTOCOL: &[u8] = b"asterism-join";
 /// The length of a proof, and of the id of an attempt.
 pub const BYTES: usize = 32;
@@ -113,7 +113,7 @@ impl Token {
     /// Runs the handshake, and checks that the pinned CA has signed the server's certificate for a node.
     ///
     /// # Errors
-    /// The handshake fails, or the server is not a replica of the token's cluster.
+    /// The handshake fails, or the server is not a controller of the token's cluster.
     pub fn connect(&self, stream: TcpStream) -> Result<SslStream<TcpStream>, String> {
         let session = || -> Result<Ssl, ErrorStack> {
             let mut context = SslContext::builder(SslMethod::tls_client())?;
@@ -124,11 +124,11 @@ impl Token {
         let stream = session().map_err(|it| it.to_string())?.connect(stream).map_err(|it| it.to_string())?;
         let chain = stream.ssl().peer_cert_chain().into_iter().flatten();
         let chain: Option<Vec<_>> = chain.map(|it| Certificate::from_der(&it.to_der().ok()?).ok()).collect();
-        let is_replica = chain.as_deref().and_then(<[_]>::split_first).is_some_and(|(own, issuers)| {
+        let is_controller = chain.as_deref().and_then(<[_]>::split_first).is_some_and(|(own, issuers)| {
             matches!(own.holder(), Holder::Node(_))
                 && issuers.iter().any(|issuer| issuer.fingerprint() == self.pin && own.is_signed_by(issuer))
         });
-        if is_replica { Ok(stream) } else { Err("its certificate is not from the token's CA".into()) }
+        if is_controller { Ok(stream) } else { Err("its certificate is not from the token's CA".into()) }
     }
 
     fn decode(text: &str) -> Option<Self> {

@@ -1,18 +1,18 @@
-//! A controller replica: connects consensus, the planner and the hosts' OVSDBs, and serves operators.
+//! A controller: connects consensus, the planner and the hosts' OVSDBs, and serves operators.
 //!
 //! [`run`] connects the parts. Each part is a folder, and imports only from the parts above it in this table.
 //! `tests/layers.rs` checks that.
 //!
 //! | module | job |
 //! |---|---|
-//! | `base` | clocks, tasks, logs; handles for the log and for the other replicas |
+//! | `base` | clocks, tasks, logs; handles for the log and for the other controllers |
 //! | `keys` | certificates, cluster keys and secrets |
 //! | `pools` | logs in to XCP-ng pools, and examines them |
 //! | `config` | the configuration file |
-//! | `replica` | what each replica keeps up: ports, membership, time, backups, traces |
+//! | `controller` | what each controller keeps up: ports, membership, time, backups, traces |
 //! | `access` | who may connect, and who may call what |
 //! | `leader` | the loop that elects centers, and changes hosts, pools and firewalls |
-//! | `monitoring` | status, metrics, alarms, webhooks; checks of the replicas' states and of their reach |
+//! | `monitoring` | status, metrics, alarms, webhooks; checks of the controllers' states and of their reach |
 //! | `admin` | answers operators |
 //! | `server` | the one port with all services |
 //! | `commands` | `init`, `join`, `dev`, `recover`, and the checks before a start |
@@ -24,11 +24,11 @@ pub mod admin;
 pub mod base;
 pub mod commands;
 pub mod config;
+pub mod controller;
 pub mod keys;
 pub mod leader;
 pub mod monitoring;
 pub mod pools;
-pub mod replica;
 mod server;
 
 use std::{sync::Arc, time::Duration};
@@ -47,16 +47,16 @@ pub use config::Config;
 use crate::{
     base::{clock::Clock, counters::Counters, ending::Exit, notify, peers::PeerClients, tasks::Tasks},
     commands::startup::Startup,
-    keys::credentials::{CredentialState, Reloader},
-    leader::{LeaderThreads, LeaderView},
-    monitoring::{agreement::Compared, reach},
-    replica::{
+    controller::{
         addresses,
         backups::{self, BackupState},
         members, timekeeping,
         traces::Traces,
         vitals::Vitals,
     },
+    keys::credentials::{CredentialState, Reloader},
+    leader::{LeaderThreads, LeaderView},
+    monitoring::{agreement::Compared, reach},
     server::Serving,
 };
 
@@ -66,11 +66,11 @@ const HAND_OVER: Duration = Duration::from_secs(2);
 /// How long its parts may take to stop, all at the same time.
 const STOP: Duration = Duration::from_secs(3);
 
-/// The same after a failure. Requests that wait for a failed replica would delay the end, and with it the
+/// The same after a failure. Requests that wait for a failed controller would delay the end, and with it the
 /// restart.
 const STOP_FAILED: Duration = Duration::from_millis(500);
 
-/// Runs a replica until it is told to stop, or fails. The process then has a deadline ([`base::ending`]).
+/// Runs a controller until it is told to stop, or fails. The process then has a deadline ([`base::ending`]).
 ///
 /// # Errors
 /// It could not start.
@@ -85,7 +85,7 @@ pub async fn run(config: Config) -> anyhow::Result<Exit> {
     }
 }
 
-/// How a replica ended.
+/// How a controller ended.
 enum End {
     Exit(Exit),
     /// It restarts with an empty data directory.
@@ -116,7 +116,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
     let clients = PeerClients::new(credentials.security());
     let (loaded, watch_credentials) = watch::channel(CredentialState { credentials, problem: None });
     info!(node = %config.node, cluster = %config.cluster, version = asterism_client::version::long(), listen = %config.listen,
-        "replica started");
+        "controller started");
 
     let (view, watch_view) = watch::channel(Arc::new(LeaderView::none()));
     let (stop, stopped) = watch::channel(false);
@@ -147,11 +147,11 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
     let mut tasks = Tasks::default();
     tasks.add("leader", leading);
     tasks.spawn("members", members::run(replica.clone(), clock.clone(), stopped.clone()));
-    let (kept, watch_kept) = watch::channel(BackupState::found(&config.snapshots));
+    let (kept, watch_kept) = watch::channel(BackupState::found(&config.backups));
     tasks.spawn("addresses", addresses::run(replica.clone(), config.advertise.clone(), stopped.clone()));
     tasks.spawn("time", timekeeping::run(replica.clone(), clock.clone(), stopped.clone()));
     let source = backups::Source { node: config.node, replica: replica.clone(), clock: clock.clone() };
-    tasks.spawn("snapshots", backups::run(config.snapshots.clone(), source, kept, stopped.clone()));
+    tasks.spawn("backups", backups::run(config.backups.clone(), source, kept, stopped.clone()));
     let reloader = Reloader {
         node: config.node,
         files: config.files.clone(),
@@ -200,7 +200,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         _ = interrupt.recv() => End::Exit(Exit::Stopped),
         () = replica.renewal() => End::Renew,
         failure = replica.failed() => {
-            error!(error = %failure, "this replica has failed and stops");
+            error!(error = %failure, "this controller has failed and stops");
             End::Exit(failure.remedy.into())
         }
         (what, failed) = tasks.failed() => End::after_panic(what, &failed),
@@ -232,7 +232,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
     if let ((), Err(failed)) = tokio::join!(replica.shutdown(), traces) {
         error!(%failed, "sending the last traces failed");
     }
-    info!("replica stopped");
+    info!("controller stopped");
     Ok(end)
 }
 

@@ -1,4 +1,4 @@
-//! The controller replica's process: arguments, configuration, logging, signals. All else is in the library.
+//! The controller's process: arguments, configuration, logging, signals. All else is in the library.
 
 use std::{
     env,
@@ -31,8 +31,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Run one controller of an Asterism cluster.
 ///
-/// Reads a TOML configuration and serves replicas and operators on one port. The leader configures the hosts.
-/// SIGTERM and SIGINT transfer leadership and stop the replica.
+/// Reads a TOML configuration and serves controllers and operators on one port. The leader configures the
+/// hosts. SIGTERM and SIGINT transfer leadership and stop the controller.
 ///
 /// Exit codes: 0 stopped on request. 1 refused to start. 2 stopped, and needs an operator, for example for a
 /// failed or full disk. 3 stopped by an internal error; restart it.
@@ -115,7 +115,7 @@ enum Command {
     },
 }
 
-/// The exit code of a replica that does not start.
+/// The exit code of a controller that does not start.
 const REFUSED: u8 = 1;
 
 fn main() -> ExitCode {
@@ -210,7 +210,7 @@ fn finish((site, rest): (Site, impl Future<Output = anyhow::Result<String>>)) ->
     Ok(ExitCode::SUCCESS)
 }
 
-/// Runs a replica, and prints the introduction when that is ready.
+/// Runs a controller, and prints the introduction when that is ready.
 fn run_introduced(
     config: Config,
     introduction: impl Future<Output = anyhow::Result<String>>,

@@ -19,9 +19,9 @@ use super::seeds::SeedArguments;
 pub struct ProtocolArguments {
     #[command(flatten)]
     runs: SeedArguments,
-    /// Number of replicas (default: 3 or 5, depending on the seed).
+    /// Number of controllers (default: 3 or 5, depending on the seed).
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=9))]
-    replicas: Option<u64>,
+    controllers: Option<u64>,
     /// Inject a deliberate bug into the harness to test the checks.
     #[arg(long = "break", hide = true)]
     broken: Option<Breakage>,
@@ -32,7 +32,7 @@ pub fn protocol(arguments: &ProtocolArguments) -> anyhow::Result<bool> {
     // A panic is reported as a violation, with its seed.
     std::panic::set_hook(Box::new(|_| {}));
     let options = Options {
-        replicas: arguments.replicas,
+        controllers: arguments.controllers,
         only: arguments.runs.only.clone(),
         broken: arguments.broken,
         is_traced: arguments.runs.trace,
@@ -89,8 +89,8 @@ fn print(out: &mut impl Write, report: &Report, options: &Options, shrinks: bool
         writeln!(out, "  {fault}")?;
     }
     let mut words = format!("asterism-chaos protocol --seed {} --trace", report.seed);
-    if let Some(replicas) = options.replicas {
-        words.push_str(&format!(" --replicas {replicas}"));
+    if let Some(controllers) = options.controllers {
+        words.push_str(&format!(" --controllers {controllers}"));
     }
     if let Some(broken) = options.broken {
         words.push_str(&format!(" --break {broken}"));

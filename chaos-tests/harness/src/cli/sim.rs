@@ -25,9 +25,9 @@ pub struct SimArguments {
     /// Comma-separated faults to inject, or `none`. An invalid name lists the valid ones.
     #[arg(long, value_delimiter = ',', value_parser = parse_kinds)]
     faults: Option<Vec<Kinds>>,
-    /// Number of replicas (default: 3 or 5, depending on the seed).
+    /// Number of controllers (default: 3 or 5, depending on the seed).
     #[arg(long)]
-    replicas: Option<usize>,
+    controllers: Option<usize>,
     /// Number of pools (default: 1 to 3, depending on the seed).
     #[arg(long)]
     pools: Option<usize>,
@@ -51,7 +51,7 @@ impl SimArguments {
     fn options(&self) -> Options {
         let kinds = self.faults.as_ref();
         Options {
-            replicas: self.replicas,
+            controllers: self.controllers,
             pools: self.pools,
             hosts: self.hosts,
             faults: kinds.map(|kinds| kinds.iter().filter_map(|kinds| kinds.0).collect()),
@@ -64,7 +64,7 @@ impl SimArguments {
     /// The flags that reproduce these options.
     fn again(&self) -> String {
         let mut words = String::new();
-        let numbers = [("replicas", self.replicas), ("pools", self.pools), ("hosts", self.hosts)];
+        let numbers = [("controllers", self.controllers), ("pools", self.pools), ("hosts", self.hosts)];
         for (option, value) in numbers.iter().filter_map(|(option, value)| Some((option, (*value)?))) {
             words.push_str(&format!(" --{option} {value}"));
         }
@@ -82,7 +82,7 @@ impl SimArguments {
 
 /// Whether all promises were kept.
 pub fn sim(arguments: &SimArguments) -> anyhow::Result<bool> {
-    if arguments.replicas == Some(0) || arguments.pools == Some(0) || arguments.hosts == Some(0) {
+    if arguments.controllers == Some(0) || arguments.pools == Some(0) || arguments.hosts == Some(0) {
         bail!("a simulation needs at least one replica, one pool and one host");
     }
     // A panic is reported as a violation, with its seed.

@@ -24,7 +24,7 @@ pub struct Done {
     pub is_write: bool,
 }
 
-/// Results of client operations, and the states and leaders that replicas reported.
+/// Results of client operations, and the states and leaders that controllers reported.
 #[derive(Debug, Default)]
 pub struct History {
     pub done: Vec<Done>,
@@ -37,10 +37,10 @@ pub struct History {
 }
 
 impl History {
-    /// Records a replica's state digest at an index.
+    /// Records a controller's state digest at an index.
     ///
     /// # Errors
-    /// Another replica reported a different digest.
+    /// Another controller reported a different digest.
     pub fn state(&mut self, node: u64, index: u64, digest: String) -> Result<(), String> {
         let (known, first) = self.states.entry(index).or_insert_with(|| (digest.clone(), node));
         if *known == digest {
@@ -49,7 +49,7 @@ impl History {
         Err(format!("at index {index}, {first} has state {known} and {node} has {digest}"))
     }
 
-    /// Records that a replica leads a term.
+    /// Records that a controller leads a term.
     ///
     /// # Errors
     /// The term has another leader.
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn all_replicas_have_the_same_state_at_an_index() {
+    fn all_controllers_have_the_same_state_at_an_index() {
         let mut history = History::default();
         assert_eq!(history.state(1, 5, "a".into()), Ok(()));
         assert_eq!(history.state(2, 5, "a".into()), Ok(()));

@@ -19,7 +19,7 @@ use super::{disk::Behavior, firewall, setup, world::World};
 pub enum Breakage {
     /// Disks acknowledge syncs without persisting the data.
     LyingDisks,
-    /// Clients treat a stale read from any replica as current.
+    /// Clients treat a stale read from any controller as current.
     StaleReads,
     /// A host's fence is reset to an older value.
     FenceFalls,

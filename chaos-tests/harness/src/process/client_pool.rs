@@ -7,7 +7,7 @@ use asterism_lab::{Lab, Netns, Result, controller_address, files};
 use tokio::runtime::Builder;
 
 /// Timeout per attempt: long enough for a debug build on a busy machine, short enough to skip a frozen
-/// replica.
+/// controller.
 const ATTEMPT: Duration = Duration::from_millis(1_000);
 
 /// The namespace, credentials and endpoints for clients.
@@ -37,7 +37,7 @@ impl ClientPool {
         &self.nodes
     }
 
-    /// A client of these replicas that gives up after `timeout`.
+    /// A client of these controllers that gives up after `timeout`.
     pub fn client(&self, nodes: &[u8], timeout: Duration) -> Client {
         let endpoints = nodes.iter().map(|node| format!("{}:7400", controller_address(*node))).collect();
         let config = ClientConfig {
@@ -49,7 +49,7 @@ impl ClientPool {
         Client::new(config).expect("the laboratory's addresses and certificates are well-formed")
     }
 
-    /// Asks all replicas, `first` before others, and waits for the answer.
+    /// Asks all controllers, `first` before others, and waits for the answer.
     ///
     /// # Errors
     /// See [`Client::call`]; `OutcomeUnknown` when `limit` has passed.

@@ -4,8 +4,8 @@
 //! use the real client and VMs probe each other. The cluster must then converge, and all oracles run. The
 //! outcome also depends on the machine and may not repeat, so all observations are saved ([`RunReport`]).
 //!
-//! Runs inside the laboratory's sandbox. The scheduler, the operators, the replica watchers, the prober and
-//! the broadcasters each have a thread.
+//! Runs inside the laboratory's sandbox. The scheduler, the operators, the controller watchers, the prober
+//! and the broadcasters each have a thread.
 
 mod addresses;
 mod breakage;

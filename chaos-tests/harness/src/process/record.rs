@@ -1,4 +1,4 @@
-//! The shared, thread-safe record of what operators, replica watchers and the scheduler observe, on one
+//! The shared, thread-safe record of what operators, controller watchers and the scheduler observe, on one
 //! clock.
 
 use std::{
@@ -39,12 +39,12 @@ pub enum CallOutcome {
     Done,
     /// The state refused it.
     Refused,
-    /// No replica could serve the call; nothing changed.
+    /// No controller could serve the call; nothing changed.
     Unavailable,
     Unknown,
 }
 
-/// A period in which a replica reported the same role and term.
+/// A period in which a controller reported the same role and term.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoleSpan {
     pub node: u8,
@@ -90,7 +90,7 @@ pub(super) struct Seen {
     pub lost_data: BTreeSet<u8>,
 }
 
-/// Replicas are polled five times a second. A span ends after this long without an answer.
+/// Controllers are polled five times a second. A span ends after this long without an answer.
 const ROLE_SPAN_GAP_MS: u64 = 900;
 
 impl Record {
@@ -203,7 +203,7 @@ impl Record {
         !self.seen().violations.is_empty()
     }
 
-    /// The replica that last reported itself as leader, if that report is recent.
+    /// The controller that last reported itself as leader, if that report is recent.
     pub fn leader(&self) -> Option<u8> {
         let now = self.now_ms();
         let seen = self.seen();
@@ -220,7 +220,7 @@ impl Seen {
         }
     }
 
-    /// Records a replica's role and term.
+    /// Records a controller's role and term.
     pub fn record_role(&mut self, node: u8, at_ms: u64, role: &str, term: u64) {
         let known = self.terms.entry(node).or_default();
         let greatest = *known;
@@ -263,7 +263,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn observations_are_merged_until_a_replica_changes_or_is_silent() {
+    fn observations_are_merged_until_a_controller_changes_or_is_silent() {
         let record = Record::new(1);
         let mut seen = record.seen();
         for (at, role, term) in [

@@ -1,11 +1,11 @@
-//! Checks convergence after all faults are healed: one leader, equal replicas, hosts at their targets, all
+//! Checks convergence after all faults are healed: one leader, equal controllers, hosts at their targets, all
 //! VMs reachable through the elected centers, and no further writes.
 
 use std::{collections::BTreeSet, time::Duration};
 
 use asterism_api::v1::{
-    self, Consistency, ExplainRequest, GetClusterStatusRequest, GetTopologyRequest, SaveSnapshotRequest,
-    replica,
+    self, Consistency, ExplainRequest, GetClusterStatusRequest, GetTopologyRequest, SaveBackupRequest,
+    controller,
 };
 use asterism_lab::{HostName, Result, probe::Probe, scenario::Broadcasters, wait};
 use asterism_model::{NetworkState, backup::Backup, trunk::tag_of};
@@ -85,7 +85,7 @@ fn is_healthy(world: &mut World) -> Result<(), String> {
     if world.guarded != Guarded::Present || !world.due_backups.is_empty() {
         return Err("the deleted network or a backup is not restored".into());
     }
-    replicas_are_equal(world)?;
+    controllers_are_equal(world)?;
     is_verified(world)
 }
 
@@ -110,28 +110,31 @@ fn replace_lost(world: &mut World) -> Result<(), String> {
     Ok(())
 }
 
-fn replicas_are_equal(world: &mut World) -> Result<(), String> {
+fn controllers_are_equal(world: &mut World) -> Result<(), String> {
     let request = GetClusterStatusRequest::default();
     let status = world.query(request, ANSWER)?;
     if let Some(invited) = status.invited.first() {
         return Err(format!("c{} is not a member yet: {}", invited.node, invited.waiting_for));
     }
     // The voter list resolves replacements whose outcome was unknown.
-    let voters = status.replicas.iter().filter(|it| it.is_voter).filter_map(|it| u8::try_from(it.node).ok());
+    let voters =
+        status.controllers.iter().filter(|it| it.is_voter).filter_map(|it| u8::try_from(it.node).ok());
     world.set_members(voters.collect());
     if world.members().len() != usize::from(world.options.nodes) {
         return Err(format!("the voters are {:?}, expected {}", world.members(), world.options.nodes));
     }
     let mut states = BTreeSet::new();
     let mut leaders = 0;
-    for replica in status.replicas {
-        let node = replica.node;
-        match replica.status {
-            Some(replica::Status::Reachable(status)) => {
+    for controller in status.controllers {
+        let node = controller.node;
+        match controller.status {
+            Some(controller::Status::Reachable(status)) => {
                 leaders += usize::from(status.role() == v1::Role::Leader);
                 states.insert((status.applied_index, status.digest));
             }
-            Some(replica::Status::Unreachable(why)) => return Err(format!("c{node} does not answer: {why}")),
+            Some(controller::Status::Unreachable(why)) => {
+                return Err(format!("c{node} does not answer: {why}"));
+            }
             None => return Err(format!("c{node} reports no status")),
         }
     }
@@ -172,7 +175,7 @@ fn has_failed_back(world: &World) -> Result<(), String> {
 }
 
 fn read_state(world: &World) -> Result<NetworkState, String> {
-    let request = SaveSnapshotRequest { consistency: Consistency::Linearizable.into() };
+    let request = SaveBackupRequest { consistency: Consistency::Linearizable.into() };
     let file = world.query(request, ANSWER)?;
     Ok(Backup::decode(&file.content).map_err(|error| error.to_string())?.state)
 }

@@ -186,7 +186,7 @@ impl World {
         self.lab.hosts().map(|host| host.name()).filter(is_free).collect()
     }
 
-    /// Star-centers and standbys of the network that all VMs are in, as some replica has them.
+    /// Star-centers and standbys of the network that all VMs are in, as some controller has them.
     pub fn role_holders(&self) -> Result<Vec<HostName>, String> {
         let consistency = asterism_api::v1::Consistency::Stale.into();
         let request = asterism_api::v1::GetTopologyRequest { consistency, network: Some(MAIN.into()) };
@@ -371,6 +371,6 @@ impl World {
 
 /// Whether the controller's last process exited because of a disk failure.
 fn ended_by_its_disk(log: &str) -> bool {
-    let last_run = log.rsplit_once("replica started").map_or(log, |(_, rest)| rest);
-    last_run.contains("this replica has failed and stops") && last_run.contains("IO error")
+    let last_run = log.rsplit_once("controller started").map_or(log, |(_, rest)| rest);
+    last_run.contains("this controller has failed and stops") && last_run.contains("IO error")
 }

@@ -29,7 +29,7 @@ pub struct Recorder {
 
 impl Recorder {
     pub fn record(&mut self, world: &mut World, report: &Report) {
-        let Some((replica, _)) = world.current_leader() else { return };
+        let Some((controller, _)) = world.current_leader() else { return };
         let (state, now) = (world.consensus.state(), world.now);
         if self.epoch != state.epoch() {
             *self = Self { epoch: state.epoch(), first_look: now, differs_since: BTreeMap::new() };
@@ -63,8 +63,9 @@ impl Recorder {
         if !changes.is_empty() {
             let number = state.alarms().reports + 1;
             let report = AlarmReport { epoch: self.epoch, number, open: changes, ..AlarmReport::default() };
-            let command = world.command_of(replica, Operation::RecordAlarms(state.storable(report).into()));
-            world.propose(replica, command, Proposer::Alarms);
+            let command =
+                world.command_of(controller, Operation::RecordAlarms(state.storable(report).into()));
+            world.propose(controller, command, Proposer::Alarms);
         }
     }
 }

@@ -43,10 +43,10 @@ pub enum Culprit {
 }
 
 /// The values of [`crate::sim::Fault::other`] for a loss of 5 %, for a limit of 1,000 bytes, and for a cut
-/// from all replicas.
+/// from all controllers.
 const FIVE_PERCENT: usize = 1;
 const LIMIT_1000: usize = 400;
-const ALL_REPLICAS: usize = 0;
+const ALL_CONTROLLERS: usize = 0;
 
 impl Trouble {
     pub const ALL: [Self; 13] = [
@@ -120,7 +120,7 @@ impl Trouble {
             Self::CenterDies => world.add_fault(FaultKind::PowerOff, CENTER, 0),
             Self::LeafCutOff => world.add_fault(FaultKind::CutTransport, LEAF, 0),
             Self::DrainedHostDropsLarge => {
-                world.commit_at_start(Operation::DisableHost { host: world.machines[SPARE].label.clone() });
+                world.commit_at_start(Operation::DrainHost { host: world.machines[SPARE].label.clone() });
                 world.add_fault(FaultKind::PortMtu, SPARE, LIMIT_1000);
             }
             Self::NewLeader => world.elect(world.consensus.leader),
@@ -130,7 +130,7 @@ impl Trouble {
             }
             Self::CallsLost => world.are_calls_filtered = true,
             Self::CenterSilent => world.add_fault(FaultKind::Freeze, CENTER, 0),
-            Self::LeafSilent => world.add_fault(FaultKind::CutManagement, LEAF, ALL_REPLICAS),
+            Self::LeafSilent => world.add_fault(FaultKind::CutManagement, LEAF, ALL_CONTROLLERS),
         }
         world.report_lost_calls();
     }

@@ -52,12 +52,15 @@ impl World {
         let Some(leader) = self.consensus.leader else { return false };
         let is_read = |side: usize| {
             self.sides[side].answers()
-                && self.pool_sessions.values().any(|it| it.side == side && it.replica == leader && it.is_up)
+                && self
+                    .pool_sessions
+                    .values()
+                    .any(|it| it.side == side && it.controller == leader && it.is_up)
         };
         self.machines[machine].switches()
             && !self.is_out_of_reach(Switch::Host(machine))
             && self.has_majority(leader)
-            && self.replicas[leader].slowed.is_empty()
+            && self.controllers[leader].slowed.is_empty()
             && self
                 .sides
                 .iter()

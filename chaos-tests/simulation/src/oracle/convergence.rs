@@ -1,4 +1,4 @@
-//! Checks convergence after all repairs: one leader, equal replicas, every OVSDB at its target, all pairs
+//! Checks convergence after all repairs: one leader, equal controllers, every OVSDB at its target, all pairs
 //! connected through the elected centers, no leftovers and no further activity.
 
 use std::collections::BTreeMap;
@@ -29,7 +29,7 @@ impl World {
     /// only after a change.
     pub fn what_differs(&self, sound: Option<Extent>) -> Result<(), String> {
         self.operators_are_done()?;
-        self.replicas_are_equal()?;
+        self.controllers_are_equal()?;
         self.nothing_is_under_way()?;
         self.one_leads_and_rests()?;
         self.the_clock_is_right()?;
@@ -74,11 +74,11 @@ impl World {
         Ok(())
     }
 
-    fn replicas_are_equal(&self) -> Result<(), String> {
+    fn controllers_are_equal(&self) -> Result<(), String> {
         let end = self.consensus.entries.len();
-        match self.replicas.iter().find(|replica| replica.applied != end) {
-            Some(replica) => {
-                Err(format!("{} has applied {} of {end} entries", replica.node, replica.applied))
+        match self.controllers.iter().find(|controller| controller.applied != end) {
+            Some(controller) => {
+                Err(format!("{} has applied {} of {end} entries", controller.node, controller.applied))
             }
             None => Ok(()),
         }
@@ -101,7 +101,7 @@ impl World {
 
     /// A leader that has not seen a host since its return may still have to change it and its peers.
     fn one_leads_and_rests(&self) -> Result<(), String> {
-        let mut leading = self.replicas.iter().filter_map(|replica| match &replica.leader_state {
+        let mut leading = self.controllers.iter().filter_map(|controller| match &controller.leader_state {
             LeaderState::Leading(leading) => Some(leading),
             LeaderState::Idle | LeaderState::Claiming | LeaderState::Resting => None,
         });
@@ -312,7 +312,7 @@ mod tests {
         let order = Order {
             session: 1,
             connection: 1,
-            replica: 0,
+            controller: 0,
             generation: 1,
             host: HostId(1),
             machine: 0,

@@ -1,4 +1,4 @@
-//! Equal state at equal index, on every replica.
+//! Equal state at equal index, on every controller.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ pub struct Digests {
 
 impl Digests {
     /// # Errors
-    /// The replica's state differs from that of others at the same index.
+    /// The controller's state differs from that of others at the same index.
     pub fn compare(
         &mut self,
         node: NodeId,

@@ -15,10 +15,10 @@ pub struct Epochs {
 impl Epochs {
     /// # Errors
     /// The term has a leader already.
-    pub fn elected(&mut self, replica: usize, term: u64) -> Result<(), String> {
-        match self.terms.insert(term, replica) {
-            Some(other) if other != replica => {
-                Err(format!("c{} and c{} were elected in term {term}", other + 1, replica + 1))
+    pub fn elected(&mut self, controller: usize, term: u64) -> Result<(), String> {
+        match self.terms.insert(term, controller) {
+            Some(other) if other != controller => {
+                Err(format!("c{} and c{} were elected in term {term}", other + 1, controller + 1))
             }
             Some(_) | None => Ok(()),
         }
@@ -38,18 +38,18 @@ impl Epochs {
     }
 
     /// # Errors
-    /// The epoch is not this replica's, or was led before.
-    pub fn leads(&mut self, replica: usize, epoch: u64) -> Result<(), String> {
-        if !self.is_of(epoch, replica) {
-            return Err(format!("c{} leads epoch {epoch}, which it did not claim", replica + 1));
+    /// The epoch is not this controller's, or was led before.
+    pub fn leads(&mut self, controller: usize, epoch: u64) -> Result<(), String> {
+        if !self.is_of(epoch, controller) {
+            return Err(format!("c{} leads epoch {epoch}, which it did not claim", controller + 1));
         }
-        match self.led.insert(epoch, replica) {
+        match self.led.insert(epoch, controller) {
             Some(_) => Err(format!("epoch {epoch} is led twice")),
             None => Ok(()),
         }
     }
 
-    pub fn is_of(&self, epoch: u64, replica: usize) -> bool {
-        self.claims.get(&epoch).is_some_and(|node| usize::try_from(node.0) == Ok(replica + 1))
+    pub fn is_of(&self, epoch: u64, controller: usize) -> bool {
+        self.claims.get(&epoch).is_some_and(|node| usize::try_from(node.0) == Ok(controller + 1))
     }
 }

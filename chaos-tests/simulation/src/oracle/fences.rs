@@ -38,7 +38,7 @@ impl Fences {
         self.machines.insert(machine, Known { last, epoch: last.map_or(0, |fence| fence.epoch) });
     }
 
-    /// A claim or a write of a replica was executed.
+    /// A claim or a write of a controller was executed.
     ///
     /// # Errors
     /// The machine should have refused it.
@@ -46,24 +46,24 @@ impl Fences {
         &mut self,
         machine: usize,
         label: &str,
-        replica: usize,
+        controller: usize,
         stored: &StoredFence,
         epochs: &Epochs,
     ) -> Result<(), String> {
         let StoredFence::Present(fence) = stored else {
             return Err(format!("{label} was written to and stores no fence"));
         };
-        if !epochs.is_of(fence.epoch, replica) {
+        if !epochs.is_of(fence.epoch, controller) {
             return Err(format!(
                 "c{} left fence {fence} on {label}, an epoch that it never claimed",
-                replica + 1
+                controller + 1
             ));
         }
         let known = self.machines.entry(machine).or_default();
         if fence.epoch < known.epoch {
             return Err(format!(
                 "c{} wrote to {label} with epoch {}, after a leader of epoch {}",
-                replica + 1,
+                controller + 1,
                 fence.epoch,
                 known.epoch
             ));

@@ -189,11 +189,11 @@ impl World {
         let Some(number) = switch.machine() else { return false };
         let (machine, epoch) = (&self.machines[number], self.consensus.state().epoch());
         let has_session = self.sessions.values().any(|session| {
-            let replica = &self.replicas[session.replica];
+            let controller = &self.controllers[session.controller];
             session.machine == Some(number)
                 && self.is_prompt(session)
-                && replica.is_running()
-                && matches!(&replica.leader_state, LeaderState::Leading(leading) if leading.epoch == epoch)
+                && controller.is_running()
+                && matches!(&controller.leader_state, LeaderState::Leading(leading) if leading.epoch == epoch)
         });
         let is_claimed = matches!(machine.db.rows.fence, StoredFence::Present(fence) if fence.epoch == epoch);
         machine.switches() && !(has_session && is_claimed && machine.switch_disconnected.is_empty())

@@ -29,9 +29,9 @@ breakages! {
     ForgedFence "forged-fence",
     /// A leader sends whole targets, without regard to what must wait for other hosts.
     RingsIgnored "rings-ignored",
-    /// One replica applies with its own clock instead of the command's.
+    /// One controller applies with its own clock instead of the command's.
     LocalApply "local-apply",
-    /// One replica skips an entry.
+    /// One controller skips an entry.
     SkippedEntry "skipped-entry",
     /// The log acknowledges an operator's write and loses it.
     LostWrite "lost-write",
@@ -43,7 +43,7 @@ breakages! {
     ForeignTouched "foreign-touched",
     /// A new leader leads under the epoch of the one before.
     OldEpoch "old-epoch",
-    /// Two replicas are elected in one term.
+    /// Two controllers are elected in one term.
     TwoLeaders "two-leaders",
     /// Switches do not look at tunnels' keys.
     KeysIgnored "keys-ignored",

@@ -14,8 +14,8 @@ use asterism_model::{Command, Host, NetworkState, Operation, Reply};
 
 use super::{
     Breakage, Time,
+    controller::Message,
     operator::OperatorEvent,
-    replica::Message,
     world::{SimEvent, World},
 };
 
@@ -48,7 +48,7 @@ pub struct Entry {
 
 /// Proposed, and neither committed nor lost.
 struct Pending {
-    replica: usize,
+    controller: usize,
     term: u64,
     command: Command,
 }
@@ -64,11 +64,11 @@ struct Leaderless {
 pub enum Proposer {
     /// The claim of an epoch.
     Claim {
-        replica: usize,
+        controller: usize,
         incarnation: u64,
     },
     Reconciler {
-        replica: usize,
+        controller: usize,
         incarnation: u64,
         generation: u64,
         operation: Operation,
@@ -87,7 +87,7 @@ pub enum Proposer {
 #[derive(Debug, Clone)]
 pub enum Answer {
     Committed(Reply),
-    /// Nothing was proposed. Holds the leader that this replica knows.
+    /// Nothing was proposed. Holds the leader that this controller knows.
     NotLeader(Option<usize>),
     Unknown(&'static str),
 }
@@ -126,19 +126,20 @@ impl Consensus {
 }
 
 impl World {
-    /// Proposes to a replica that takes part; the answer comes later, if at all.
-    pub fn propose(&mut self, replica: usize, command: Command, proposer: Proposer) {
-        let Some(term) = self.replicas[replica].leads else {
-            let leader = self.consensus.leader.filter(|leader| self.is_linked(replica, *leader));
+    /// Proposes to a controller that takes part; the answer comes later, if at all.
+    pub fn propose(&mut self, controller: usize, command: Command, proposer: Proposer) {
+        let Some(term) = self.controllers[controller].leads else {
+            let leader = self.consensus.leader.filter(|leader| self.is_linked(controller, *leader));
             return self.answer(proposer, Answer::NotLeader(leader));
         };
-        if !self.has_majority(replica) && self.now.since(self.replicas[replica].majority_at) > LEASE {
+        if !self.has_majority(controller) && self.now.since(self.controllers[controller].majority_at) > LEASE
+        {
             return self.answer(proposer, Answer::NotLeader(None));
         }
         self.consensus.last_proposal += 1;
         let id = self.consensus.last_proposal;
         self.consensus.unanswered.insert(id, proposer);
-        self.consensus.pending.insert(id, Pending { replica, term, command });
+        self.consensus.pending.insert(id, Pending { controller, term, command });
         let delay = self.rng.consensus.micros(500, 8_000);
         self.later(delay, SimEvent::Replicated(id));
         self.later(PROPOSAL_DEADLINE, SimEvent::Overdue(id));
@@ -147,9 +148,9 @@ impl World {
     /// A majority may have a proposal by now.
     pub fn replicated(&mut self, id: u64) {
         let Some(pending) = self.consensus.pending.get(&id) else { return };
-        let (replica, term) = (pending.replica, pending.term);
-        if !self.can_commit(replica, term) {
-            if self.consensus.term > term && self.replicas[replica].leads != Some(term) {
+        let (controller, term) = (pending.controller, pending.term);
+        if !self.can_commit(controller, term) {
+            if self.consensus.term > term && self.controllers[controller].leads != Some(term) {
                 // A later leader's log replaces this entry.
                 self.consensus.pending.remove(&id);
                 return;
@@ -161,12 +162,12 @@ impl World {
             .consensus
             .pending
             .range(..=id)
-            .filter(|(_, pending)| pending.replica == replica && pending.term == term)
+            .filter(|(_, pending)| pending.controller == controller && pending.term == term)
             .map(|(id, _)| *id)
             .collect();
         for id in upto {
             if let Some(pending) = self.consensus.pending.remove(&id) {
-                self.commit(pending.command, Some((replica, id)));
+                self.commit(pending.command, Some((controller, id)));
             }
         }
     }
@@ -178,7 +179,7 @@ impl World {
         }
     }
 
-    /// Appends to the log; the replica that leads has it first, and answers when it has applied it.
+    /// Appends to the log; the controller that leads has it first, and answers when it has applied it.
     pub fn commit(&mut self, command: Command, from: Option<(usize, u64)>) {
         if self.loses(&command) {
             let Some((_, id)) = from else { return };
@@ -206,18 +207,18 @@ impl World {
         self.consensus.entries.push(Entry { command, reply });
         self.consensus.states.push(Arc::new(state));
         self.follow_addresses();
-        if let Some((replica, id)) = from {
-            self.replicas[replica].waiting.insert(index, id);
+        if let Some((controller, id)) = from {
+            self.controllers[controller].waiting.insert(index, id);
         }
-        for replica in 0..self.replicas.len() {
-            self.apply_soon(replica);
+        for controller in 0..self.controllers.len() {
+            self.apply_soon(controller);
         }
         if self.breaks_retries() && from.is_some() && asked.request.is_some() {
             self.commit(asked, None);
         }
     }
 
-    /// A replica has applied an entry that it was asked for.
+    /// A controller has applied an entry that it was asked for.
     pub fn answer_proposal(&mut self, id: u64, reply: Reply) {
         if let Some(proposer) = self.consensus.unanswered.remove(&id) {
             self.answer(proposer, Answer::Committed(reply));
@@ -227,12 +228,12 @@ impl World {
     fn answer(&mut self, proposer: Proposer, answer: Answer) {
         let delay = self.rng.consensus.micros(50, 1_500);
         match proposer {
-            Proposer::Claim { replica, incarnation } => {
-                self.send(delay, replica, incarnation, Message::ClaimAnswered(answer));
+            Proposer::Claim { controller, incarnation } => {
+                self.send(delay, controller, incarnation, Message::ClaimAnswered(answer));
             }
-            Proposer::Reconciler { replica, incarnation, generation, operation } => {
+            Proposer::Reconciler { controller, incarnation, generation, operation } => {
                 let message = Message::ProposalAnswered { generation, operation, answer };
-                self.send(delay, replica, incarnation, message);
+                self.send(delay, controller, incarnation, message);
             }
             Proposer::Operator { operator, attempt } => {
                 let news = OperatorEvent::Answered { attempt, answer };
@@ -242,13 +243,13 @@ impl World {
         }
     }
 
-    /// Ends the waits for a replica that has stopped or lost leadership.
-    pub fn drop_unanswered(&mut self, replica: usize) {
+    /// Ends the waits for a controller that has stopped or lost leadership.
+    pub fn drop_unanswered(&mut self, controller: usize) {
         let its: Vec<u64> = self
             .consensus
             .pending
             .iter()
-            .filter(|(_, pending)| pending.replica == replica)
+            .filter(|(_, pending)| pending.controller == controller)
             .map(|(id, _)| *id)
             .collect();
         for id in its {
@@ -258,39 +259,41 @@ impl World {
         }
     }
 
-    fn can_commit(&self, replica: usize, term: u64) -> bool {
-        self.consensus.leader == Some(replica) && self.consensus.term == term && self.has_majority(replica)
+    fn can_commit(&self, controller: usize, term: u64) -> bool {
+        self.consensus.leader == Some(controller)
+            && self.consensus.term == term
+            && self.has_majority(controller)
     }
 
-    pub fn has_majority(&self, replica: usize) -> bool {
-        let linked = (0..self.replicas.len()).filter(|other| self.is_linked(replica, *other)).count();
-        linked * 2 > self.replicas.len()
+    pub fn has_majority(&self, controller: usize) -> bool {
+        let linked = (0..self.controllers.len()).filter(|other| self.is_linked(controller, *other)).count();
+        linked * 2 > self.controllers.len()
     }
 
-    /// Whether both run and reach one another; a replica reaches itself.
+    /// Whether both run and reach one another; a controller reaches itself.
     pub fn is_linked(&self, one: usize, other: usize) -> bool {
         let cut = self.cuts.get(&(one.min(other), one.max(other)));
-        self.replicas[one].is_running()
-            && self.replicas[other].is_running()
+        self.controllers[one].is_running()
+            && self.controllers[other].is_running()
             && cut.is_none_or(BTreeSet::is_empty)
     }
 
-    /// A heartbeat: updates lagging replicas, notifies deposed leaders and elects a leader if needed.
+    /// A heartbeat: updates lagging controllers, notifies deposed leaders and elects a leader if needed.
     pub fn raft_tick(&mut self) {
         let delay = self.rng.consensus.millis(50, 100);
         self.later(delay, SimEvent::RaftTick);
-        for replica in 0..self.replicas.len() {
-            self.apply_soon(replica);
-            self.depose_if_known(replica);
-            if self.has_majority(replica) {
-                self.replicas[replica].majority_at = self.now;
+        for controller in 0..self.controllers.len() {
+            self.apply_soon(controller);
+            self.depose_if_known(controller);
+            if self.has_majority(controller) {
+                self.controllers[controller].majority_at = self.now;
             }
-            if self.replicas[replica].is_running() {
-                self.compare_clocks(replica);
-                self.correct_clock(replica);
+            if self.controllers[controller].is_running() {
+                self.compare_clocks(controller);
+                self.correct_clock(controller);
             }
         }
-        let leads = |leader: usize| self.replicas[leader].leads == Some(self.consensus.term);
+        let leads = |leader: usize| self.controllers[leader].leads == Some(self.consensus.term);
         if self.consensus.leader.is_some_and(|leader| leads(leader) && self.has_majority(leader)) {
             self.consensus.leaderless = None;
             return;
@@ -302,22 +305,23 @@ impl World {
         }
     }
 
-    fn depose_if_known(&mut self, replica: usize) {
-        let Some(term) = self.replicas[replica].leads.filter(|term| *term < self.consensus.term) else {
+    fn depose_if_known(&mut self, controller: usize) {
+        let Some(term) = self.controllers[controller].leads.filter(|term| *term < self.consensus.term) else {
             return;
         };
-        let knows = |other: usize| self.replicas[other].knows_term > term && self.is_linked(replica, other);
-        if (0..self.replicas.len()).any(knows) {
-            let incarnation = self.replicas[replica].incarnation;
+        let knows =
+            |other: usize| self.controllers[other].knows_term > term && self.is_linked(controller, other);
+        if (0..self.controllers.len()).any(knows) {
+            let incarnation = self.controllers[controller].incarnation;
             let delay = self.rng.consensus.micros(200, 30_000);
-            self.send(delay, replica, incarnation, Message::Deposed { term });
+            self.send(delay, controller, incarnation, Message::Deposed { term });
         }
     }
 
-    /// Elects a replica that reaches a majority, avoiding `except` if possible.
+    /// Elects a controller that reaches a majority, avoiding `except` if possible.
     pub fn elect(&mut self, except: Option<usize>) {
-        let all = 0..self.replicas.len();
-        let mut candidates: Vec<usize> = all.filter(|replica| self.has_majority(*replica)).collect();
+        let all = 0..self.controllers.len();
+        let mut candidates: Vec<usize> = all.filter(|controller| self.has_majority(*controller)).collect();
         if candidates.len() > 1 {
             candidates.retain(|candidate| Some(*candidate) != except);
         }
@@ -336,9 +340,9 @@ impl World {
                 self.install_leader(second, term);
             }
         }
-        for other in 0..self.replicas.len() {
+        for other in 0..self.controllers.len() {
             if self.is_linked(elected, other) {
-                self.replicas[other].knows_term = term;
+                self.controllers[other].knows_term = term;
             }
         }
     }
@@ -346,10 +350,10 @@ impl World {
     fn install_leader(&mut self, elected: usize, term: u64) {
         let verdict = self.oracles.epochs.elected(elected, term);
         self.judge("epochs", verdict);
-        let replica = &mut self.replicas[elected];
-        replica.leads = Some(term);
-        replica.knows_term = term;
-        let incarnation = replica.incarnation;
+        let controller = &mut self.controllers[elected];
+        controller.leads = Some(term);
+        controller.knows_term = term;
+        let incarnation = controller.incarnation;
         let delay = self.rng.consensus.micros(500, 20_000);
         self.send(delay, elected, incarnation, Message::StartLeading);
     }

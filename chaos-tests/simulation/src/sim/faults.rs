@@ -12,7 +12,7 @@ pub struct Fault {
     /// Time until the repair; zero for instant faults.
     pub lasts: Duration,
     pub kind: FaultKind,
-    /// Index of the target, modulo the number of candidates. For replicas, an even `other` selects the
+    /// Index of the target, modulo the number of candidates. For controllers, an even `other` selects the
     /// leader.
     pub place: usize,
     pub other: usize,
@@ -66,23 +66,23 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// A replica's process ends; it comes back with its snapshot and its log.
+    /// A controller's process ends; it comes back with its snapshot and its log.
     Kill "kill" 8,
-    /// A replica's process is paused and resumed.
+    /// A controller's process is paused and resumed.
     Pause "pause" 8,
-    /// Every replica ends at once.
+    /// Every controller ends at once.
     KillAll "kill-all" 1,
-    /// A replica is cut off from the others; it still reaches the hosts.
+    /// A controller is cut off from the others; it still reaches the hosts.
     Isolate "isolate" 8,
-    /// Two replicas are cut off from one another: with a third between them, a bridge.
+    /// Two controllers are cut off from one another: with a third between them, a bridge.
     CutPair "cut-pair" 4,
-    /// Another replica is elected though nothing is wrong.
+    /// Another controller is elected though nothing is wrong.
     Transfer "transfer" 5,
     /// Deposed leaders are notified late.
     SlowNews "slow-news" 4,
-    /// A replica's clock jumps by minutes to weeks, and back when it is repaired.
+    /// A controller's clock jumps by minutes to weeks, and back when it is repaired.
     ClockJump "clock-jump" 2,
-    /// A replica applies what is committed late.
+    /// A controller applies what is committed late.
     SlowApply "slow-apply" 3,
     /// A host loses power, and is switched on again.
     PowerOff "power-off" 8,
@@ -92,7 +92,7 @@ kinds! {
     Freeze "freeze" 6,
     /// A whole host hangs, its switch too.
     Dark "dark" 5,
-    /// A host's management is cut off from one replica, or from all.
+    /// A host's management is cut off from one controller, or from all.
     CutManagement "cut-management" 6,
     /// A host's transport is cut: it answers, and no frame passes.
     CutTransport "cut-transport" 5,
@@ -132,7 +132,7 @@ kinds! {
     PoolBond "pool-bond" 3,
     /// A VM on a private network was exported, and is restored when this ends, with its network.
     VmRestore "vm-restore" 4,
-    /// A pool's site is cut off, with its management and with the replica that is there.
+    /// A pool's site is cut off, with its management and with the controller that is there.
     SiteCut "site-cut" 3,
     /// No tunnel passes between a pool and the others.
     SiteApart "site-apart" 3,

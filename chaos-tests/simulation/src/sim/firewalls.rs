@@ -38,7 +38,7 @@ pub fn draw(rng: &mut Rng, state: &NetworkState, networks: &[Name]) -> Option<Op
     rng.chance(if is_on { 15 } else { 35 }).then_some(Operation::ChangeFirewall(change))
 }
 
-/// Where switches call a replica.
-pub fn callback(replica: usize) -> String {
-    format!("tcp:192.0.2.{}:6653", replica + 1)
+/// Where switches call a controller.
+pub fn callback(controller: usize) -> String {
+    format!("tcp:192.0.2.{}:6653", controller + 1)
 }

@@ -115,7 +115,8 @@ impl World {
         let it = &self.machines[machine];
         let label = it.label.to_string();
         let fence = &it.db.rows.fence;
-        let verdict = self.oracles.fences.wrote(machine, &label, order.replica, fence, &self.oracles.epochs);
+        let verdict =
+            self.oracles.fences.wrote(machine, &label, order.controller, fence, &self.oracles.epochs);
         let is_untouched = foreign::untouched(&label, before, &it.db.rows, &it.plugged);
         self.judge("fences", verdict);
         self.judge("foreign", is_untouched);

@@ -30,12 +30,12 @@ impl World {
         self.on.insert(number);
     }
 
-    /// The replica that a fault targets.
-    fn replica_of(&self, number: usize) -> usize {
+    /// The controller that a fault targets.
+    fn controller_of(&self, number: usize) -> usize {
         let fault = self.plan[number];
         match self.consensus.leader.filter(|_| fault.other.is_multiple_of(2)) {
             Some(leader) => leader,
-            None => fault.place % self.replicas.len(),
+            None => fault.place % self.controllers.len(),
         }
     }
 
@@ -45,32 +45,34 @@ impl World {
         let machine = fault.place % self.machines.len();
         let side = fault.place.checked_rem(self.sides.len());
         match fault.kind {
-            FaultKind::Kill => self.kill(number, self.replica_of(number)),
-            FaultKind::KillAll => (0..self.replicas.len()).for_each(|replica| self.kill(number, replica)),
+            FaultKind::Kill => self.kill(number, self.controller_of(number)),
+            FaultKind::KillAll => {
+                (0..self.controllers.len()).for_each(|controller| self.kill(number, controller))
+            }
             FaultKind::Pause => {
-                let replica = self.replica_of(number);
-                self.replicas[replica].paused.insert(number);
+                let controller = self.controller_of(number);
+                self.controllers[controller].paused.insert(number);
             }
             FaultKind::Isolate => {
-                let replica = self.replica_of(number);
-                for other in (0..self.replicas.len()).filter(|other| *other != replica) {
-                    self.cut_replicas(number, replica, other);
+                let controller = self.controller_of(number);
+                for other in (0..self.controllers.len()).filter(|other| *other != controller) {
+                    self.cut_controllers(number, controller, other);
                 }
             }
             FaultKind::CutPair => {
-                let one = self.replica_of(number);
-                let other = (one + 1 + fault.place % (self.replicas.len() - 1)) % self.replicas.len();
-                self.cut_replicas(number, one, other);
+                let one = self.controller_of(number);
+                let other = (one + 1 + fault.place % (self.controllers.len() - 1)) % self.controllers.len();
+                self.cut_controllers(number, one, other);
             }
             FaultKind::Transfer => self.elect(self.consensus.leader),
             FaultKind::SlowNews => drop(self.slow_news.insert(number)),
             FaultKind::ClockJump => {
-                let replica = self.replica_of(number);
-                self.replicas[replica].skews.insert(number, fault.clock_jump());
+                let controller = self.controller_of(number);
+                self.controllers[controller].skews.insert(number, fault.clock_jump());
             }
             FaultKind::SlowApply => {
-                let replica = self.replica_of(number);
-                self.replicas[replica].slowed.insert(number);
+                let controller = self.controller_of(number);
+                self.controllers[controller].slowed.insert(number);
             }
             FaultKind::PowerOff | FaultKind::Reinstall => {
                 let was_on = self.machines[machine].is_on();
@@ -89,9 +91,9 @@ impl World {
                 self.rewire();
             }
             FaultKind::CutManagement => {
-                let only = (!fault.other.is_multiple_of(3)).then_some(fault.other % self.replicas.len());
-                let replicas = only.map_or(0..self.replicas.len(), |only| only..only + 1);
-                self.machines[machine].management_cuts.insert(number, replicas.collect());
+                let only = (!fault.other.is_multiple_of(3)).then_some(fault.other % self.controllers.len());
+                let controllers = only.map_or(0..self.controllers.len(), |only| only..only + 1);
+                self.machines[machine].management_cuts.insert(number, controllers.collect());
                 self.watch_silence(machine);
             }
             FaultKind::CutTransport => {
@@ -167,15 +169,15 @@ impl World {
         true
     }
 
-    fn kill(&mut self, number: usize, replica: usize) {
-        let was_alive = self.replicas[replica].is_alive();
-        self.replicas[replica].killed.insert(number);
+    fn kill(&mut self, number: usize, controller: usize) {
+        let was_alive = self.controllers[controller].is_alive();
+        self.controllers[controller].killed.insert(number);
         if was_alive {
-            self.kill_replica(replica);
+            self.kill_controller(controller);
         }
     }
 
-    pub(super) fn cut_replicas(&mut self, number: usize, one: usize, other: usize) {
+    pub(super) fn cut_controllers(&mut self, number: usize, one: usize, other: usize) {
         self.cuts.entry((one.min(other), one.max(other))).or_default().insert(number);
     }
 
@@ -190,8 +192,8 @@ impl World {
         for cuts in self.cuts.values_mut().chain(self.cut_links.values_mut()) {
             cuts.remove(&number);
         }
-        for replica in 0..self.replicas.len() {
-            self.repair_replica(number, replica);
+        for controller in 0..self.controllers.len() {
+            self.repair_controller(number, controller);
         }
         for machine in 0..self.machines.len() {
             self.repair_machine(number, machine);
@@ -206,17 +208,17 @@ impl World {
         self.rewire();
     }
 
-    fn repair_replica(&mut self, number: usize, replica: usize) {
-        let it = &mut self.replicas[replica];
+    fn repair_controller(&mut self, number: usize, controller: usize) {
+        let it = &mut self.controllers[controller];
         it.skews.remove(&number);
         it.slowed.remove(&number);
         let was_running = it.is_running();
         let was_killed = it.killed.remove(&number);
         it.paused.remove(&number);
         if was_killed && it.is_alive() {
-            self.start_replica(replica);
+            self.start_controller(controller);
         } else if !was_running && it.is_running() {
-            self.resume_replica(replica);
+            self.resume_controller(controller);
         }
     }
 

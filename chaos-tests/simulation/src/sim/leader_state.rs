@@ -13,7 +13,7 @@ use asterism_planner::{
 use super::{
     Breakage, Time,
     consensus::{Answer, Proposer},
-    replica::Message,
+    controller::Message,
     session::Work,
     world::World,
 };
@@ -26,7 +26,7 @@ pub fn has_batches(seed: u64) -> bool {
     (2500..3000).contains(&seed) || seed > 1_798_800_000_000_000 && seed.is_multiple_of(3)
 }
 
-/// The leader's loop of a replica.
+/// The leader's loop of a controller.
 pub enum LeaderState {
     Idle,
     Claiming,
@@ -37,7 +37,7 @@ pub enum LeaderState {
 
 /// One leadership.
 pub struct Leading {
-    /// Counts leaderships over all replicas.
+    /// Counts leaderships over all controllers.
     pub generation: u64,
     pub epoch: u64,
     pub reconciler: Reconciler,
@@ -52,8 +52,8 @@ pub struct Leading {
 
 impl World {
     /// Starts the leader loop after an election.
-    pub fn start_leading(&mut self, replica: usize) {
-        let it = &mut self.replicas[replica];
+    pub fn start_leading(&mut self, controller: usize) {
+        let it = &mut self.controllers[controller];
         match it.leader_state {
             LeaderState::Idle | LeaderState::Resting if it.leads.is_some() => {}
             LeaderState::Idle | LeaderState::Resting | LeaderState::Claiming | LeaderState::Leading(_) => {
@@ -64,44 +64,44 @@ impl World {
         let (node, incarnation) = (it.node, it.incarnation);
         if self.broken == Some(Breakage::OldEpoch) && self.consensus.state().epoch() > 0 {
             let epoch = self.consensus.state().epoch();
-            return self.lead(replica, epoch);
+            return self.lead(controller, epoch);
         }
-        let command = self.command_of(replica, Operation::ClaimEpoch { node });
-        self.propose(replica, command, Proposer::Claim { replica, incarnation });
+        let command = self.command_of(controller, Operation::ClaimEpoch { node });
+        self.propose(controller, command, Proposer::Claim { controller, incarnation });
     }
 
-    pub(crate) fn command_of(&self, replica: usize, operation: Operation) -> Command {
-        Command { request: None, caller: None, at: self.wall_clock(replica), operation }
+    pub(crate) fn command_of(&self, controller: usize, operation: Operation) -> Command {
+        Command { request: None, caller: None, at: self.wall_clock(controller), operation }
     }
 
-    pub fn take_claim(&mut self, replica: usize, answer: Answer) {
+    pub fn take_claim(&mut self, controller: usize, answer: Answer) {
         match answer {
             Answer::Committed(Reply::Applied { effect: Effect::Epoch(epoch), .. }) => {
-                self.lead(replica, epoch)
+                self.lead(controller, epoch)
             }
-            Answer::Committed(_) | Answer::NotLeader(_) | Answer::Unknown(_) => self.rest(replica),
+            Answer::Committed(_) | Answer::NotLeader(_) | Answer::Unknown(_) => self.rest(controller),
         }
     }
 
-    fn rest(&mut self, replica: usize) {
-        let it = &mut self.replicas[replica];
+    fn rest(&mut self, controller: usize) {
+        let it = &mut self.controllers[controller];
         it.leader_state = LeaderState::Resting;
         let incarnation = it.incarnation;
-        self.send(RETRY, replica, incarnation, Message::StartLeading);
+        self.send(RETRY, controller, incarnation, Message::StartLeading);
     }
 
-    fn lead(&mut self, replica: usize, epoch: u64) {
-        let state = self.replicas[replica].state.clone();
-        let Some(cluster) = state.cluster().map(|cluster| cluster.id) else { return self.rest(replica) };
+    fn lead(&mut self, controller: usize, epoch: u64) {
+        let state = self.controllers[controller].state.clone();
+        let Some(cluster) = state.cluster().map(|cluster| cluster.id) else { return self.rest(controller) };
         self.last_generation += 1;
         let generation = self.last_generation;
-        self.trace.note(self.now, format_args!("c{} leads epoch {epoch}", replica + 1));
+        self.trace.note(self.now, format_args!("c{} leads epoch {epoch}", controller + 1));
         self.tally.count("leaderships");
-        let verdict = self.oracles.epochs.leads(replica, epoch);
+        let verdict = self.oracles.epochs.leads(controller, epoch);
         self.judge("epochs", verdict);
         let reconciler = Reconciler::new(Settings::default(), cluster, epoch, state, self.tick());
         self.oracles.orders.begins(generation, cluster, epoch);
-        self.replicas[replica].leader_state = LeaderState::Leading(Box::new(Leading {
+        self.controllers[controller].leader_state = LeaderState::Leading(Box::new(Leading {
             generation,
             epoch,
             reconciler,
@@ -111,11 +111,11 @@ impl World {
             is_in_batch: false,
             wake_at: None,
         }));
-        self.carry_out(replica);
+        self.carry_out(controller);
     }
 
-    pub fn leading(&mut self, replica: usize, generation: u64) -> Option<&mut Leading> {
-        match &mut self.replicas[replica].leader_state {
+    pub fn leading(&mut self, controller: usize, generation: u64) -> Option<&mut Leading> {
+        match &mut self.controllers[controller].leader_state {
             LeaderState::Leading(leading) if leading.generation == generation => Some(leading),
             LeaderState::Idle | LeaderState::Claiming | LeaderState::Leading(_) | LeaderState::Resting => {
                 None
@@ -123,16 +123,16 @@ impl World {
         }
     }
 
-    /// The leadership of the latest epoch, with its replica.
+    /// The leadership of the latest epoch, with its controller.
     pub fn current_leader(&self) -> Option<(usize, &Leading)> {
-        let replica = self.consensus.leader?;
-        let LeaderState::Leading(leading) = &self.replicas[replica].leader_state else { return None };
-        (leading.epoch == self.consensus.state().epoch()).then_some((replica, leading))
+        let controller = self.consensus.leader?;
+        let LeaderState::Leading(leading) = &self.controllers[controller].leader_state else { return None };
+        (leading.epoch == self.consensus.state().epoch()).then_some((controller, leading))
     }
 
     /// Passes what the current leader knows to `read`. `None` without a leader.
     pub fn with_view<T>(&self, read: impl FnOnce(&NetworkState, View<'_>) -> T) -> Option<T> {
-        let (replica, Leading { reconciler, .. }) = self.current_leader()?;
+        let (controller, Leading { reconciler, .. }) = self.current_leader()?;
         let view = View {
             evidence: &reconciler.evidence(),
             timeouts: &HealthTimeouts::default(),
@@ -140,7 +140,7 @@ impl World {
             lanes: &reconciler.lanes(),
             findings: reconciler.findings(),
         };
-        Some(read(&self.replicas[replica].state, view))
+        Some(read(&self.controllers[controller].state, view))
     }
 
     pub fn tick(&self) -> Tick {
@@ -148,11 +148,11 @@ impl World {
     }
 
     /// Passes an event to the reconciler and executes the resulting actions.
-    pub fn notify(&mut self, replica: usize, generation: u64, event: Event) {
+    pub fn notify(&mut self, controller: usize, generation: u64, event: Event) {
         let now = self.tick();
         self.oracles.orders.on_event(generation, &event);
         let is_collected = self.has_batches && !matches!(event, Event::Wake);
-        let Some(leading) = self.leading(replica, generation) else { return };
+        let Some(leading) = self.leading(controller, generation) else { return };
         let begins_batch = !std::mem::replace(&mut leading.is_in_batch, is_collected) && is_collected;
         if begins_batch {
             leading.reconciler.handle(Event::Batch { lag: Duration::ZERO }, now);
@@ -161,16 +161,16 @@ impl World {
         self.tally.count("events handled");
         if begins_batch {
             let (delay, incarnation) =
-                (self.rng.consensus.micros(10, 10_000), self.replicas[replica].incarnation);
-            self.send(delay, replica, incarnation, Message::Notify { generation, event: Event::Wake });
+                (self.rng.consensus.micros(10, 10_000), self.controllers[controller].incarnation);
+            self.send(delay, controller, incarnation, Message::Notify { generation, event: Event::Wake });
         } else if !is_collected {
-            self.carry_out(replica);
+            self.carry_out(controller);
         }
     }
 
-    /// Schedules a state update for the replica's leader loop, if it leads.
-    pub fn show_state_soon(&mut self, replica: usize) {
-        let it = &mut self.replicas[replica];
+    /// Schedules a state update for the controller's leader loop, if it leads.
+    pub fn show_state_soon(&mut self, controller: usize) {
+        let it = &mut self.controllers[controller];
         let incarnation = it.incarnation;
         let LeaderState::Leading(leading) = &mut it.leader_state else { return };
         if std::mem::replace(&mut leading.is_state_due, true) {
@@ -178,78 +178,88 @@ impl World {
         }
         let generation = leading.generation;
         let delay = self.rng.consensus.micros(10, 500);
-        self.send(delay, replica, incarnation, Message::ShowState { generation });
+        self.send(delay, controller, incarnation, Message::ShowState { generation });
     }
 
-    pub fn show_state(&mut self, replica: usize, generation: u64) {
-        let state = self.replicas[replica].state.clone();
-        let Some(leading) = self.leading(replica, generation) else { return };
+    pub fn show_state(&mut self, controller: usize, generation: u64) {
+        let state = self.controllers[controller].state.clone();
+        let Some(leading) = self.leading(controller, generation) else { return };
         leading.is_state_due = false;
-        self.notify(replica, generation, Event::State(state));
+        self.notify(controller, generation, Event::State(state));
     }
 
-    pub fn wake(&mut self, replica: usize, generation: u64) {
+    pub fn wake(&mut self, controller: usize, generation: u64) {
         let now = self.now;
-        let Some(leading) = self.leading(replica, generation) else { return };
+        let Some(leading) = self.leading(controller, generation) else { return };
         if leading.wake_at.is_some_and(|at| at <= now) {
             leading.wake_at = None;
-            self.notify(replica, generation, Event::Wake);
+            self.notify(controller, generation, Event::Wake);
         }
     }
 
-    pub fn take_proposal(&mut self, replica: usize, generation: u64, operation: Operation, answer: Answer) {
+    pub fn take_proposal(
+        &mut self,
+        controller: usize,
+        generation: u64,
+        operation: Operation,
+        answer: Answer,
+    ) {
         let outcome = match answer {
             Answer::Committed(Reply::Applied { .. }) => ProposalOutcome::Applied,
             Answer::Committed(Reply::Refused(refusal)) => ProposalOutcome::Refused(refusal),
             Answer::NotLeader(_) => ProposalOutcome::Unknown("not the leader".into()),
             Answer::Unknown(why) => ProposalOutcome::Unknown(why.into()),
         };
-        self.notify(replica, generation, Event::Proposed { operation, outcome });
+        self.notify(controller, generation, Event::Proposed { operation, outcome });
     }
 
     /// Executes the reconciler's actions.
-    fn carry_out(&mut self, replica: usize) {
+    fn carry_out(&mut self, controller: usize) {
         loop {
-            let LeaderState::Leading(leading) = &mut self.replicas[replica].leader_state else { return };
+            let LeaderState::Leading(leading) = &mut self.controllers[controller].leader_state else {
+                return;
+            };
             let (generation, epoch) = (leading.generation, leading.epoch);
             let Some(action) = leading.reconciler.poll_action() else { break };
-            let action = self.apply_breakage(replica, epoch, action);
+            let action = self.apply_breakage(controller, epoch, action);
             let verdict = self.oracles.orders.acts(generation, &action, self.now);
             self.judge("orders", verdict);
             match action {
-                Action::Connect { host, endpoint } => self.open_session(replica, generation, host, &endpoint),
-                Action::Disconnect { host } => self.disconnect(replica, generation, host),
+                Action::Connect { host, endpoint } => {
+                    self.open_session(controller, generation, host, &endpoint)
+                }
+                Action::Disconnect { host } => self.disconnect(controller, generation, host),
                 Action::Claim { host, root, fence, state } => {
-                    self.order(replica, host, Work::Claim { root, stamp: Stamp { fence, state } });
+                    self.order(controller, host, Work::Claim { root, stamp: Stamp { fence, state } });
                 }
                 Action::Transact { host, stored, fence, state, diff, picture: _ } => {
                     let stamp = Stamp { fence, state };
-                    self.order(replica, host, Work::Transact { stored, stamp, diff: diff.into() });
+                    self.order(controller, host, Work::Transact { stored, stamp, diff: diff.into() });
                 }
-                Action::ConnectPool { pool } => self.open_pool_session(replica, generation, pool),
-                Action::DisconnectPool { pool } => self.close_pool_session(replica, pool),
-                Action::CallPool { pool, ticket, call } => self.call_pool(replica, pool, ticket, call),
-                Action::TestPaths(round) => self.test_paths(replica, generation, &round),
+                Action::ConnectPool { pool } => self.open_pool_session(controller, generation, pool),
+                Action::DisconnectPool { pool } => self.close_pool_session(controller, pool),
+                Action::CallPool { pool, ticket, call } => self.call_pool(controller, pool, ticket, call),
+                Action::TestPaths(round) => self.test_paths(controller, generation, &round),
                 Action::Propose(operation) => {
-                    let incarnation = self.replicas[replica].incarnation;
-                    let command = self.command_of(replica, operation.clone());
-                    let proposer = Proposer::Reconciler { replica, incarnation, generation, operation };
-                    self.propose(replica, command, proposer);
+                    let incarnation = self.controllers[controller].incarnation;
+                    let command = self.command_of(controller, operation.clone());
+                    let proposer = Proposer::Reconciler { controller, incarnation, generation, operation };
+                    self.propose(controller, command, proposer);
                 }
                 Action::StepDown { reason } => {
-                    self.trace.note(self.now, format_args!("c{} steps down: {reason}", replica + 1));
+                    self.trace.note(self.now, format_args!("c{} steps down: {reason}", controller + 1));
                     self.tally.count("steps down");
-                    self.end_leadership(replica);
-                    return self.rest(replica);
+                    self.end_leadership(controller);
+                    return self.rest(controller);
                 }
             }
         }
-        self.set_timer(replica);
+        self.set_timer(controller);
     }
 
-    fn set_timer(&mut self, replica: usize) {
+    fn set_timer(&mut self, controller: usize) {
         let now = self.now;
-        let it = &mut self.replicas[replica];
+        let it = &mut self.controllers[controller];
         let incarnation = it.incarnation;
         let LeaderState::Leading(leading) = &mut it.leader_state else { return };
         let Some((at, _)) = leading.reconciler.poll_deadline() else { return };
@@ -260,13 +270,13 @@ impl World {
         }
         leading.wake_at = Some(at);
         let generation = leading.generation;
-        self.send(at.since(now), replica, incarnation, Message::Wake { generation });
+        self.send(at.since(now), controller, incarnation, Message::Wake { generation });
     }
 
     /// Notifies the leader loop that it was deposed.
-    pub fn stop_leading(&mut self, replica: usize, generation: u64) {
+    pub fn stop_leading(&mut self, controller: usize, generation: u64) {
         let now = self.tick();
-        let Some(leading) = self.leading(replica, generation) else { return };
+        let Some(leading) = self.leading(controller, generation) else { return };
         // The daemon drops a batch that it is still collecting, so that batch has no actions.
         while leading.is_in_batch && leading.reconciler.poll_action().is_some() {}
         leading.reconciler.handle(Event::Deposed, now);
@@ -274,13 +284,14 @@ impl World {
             leading.reconciler.poll_action().is_none() && leading.reconciler.poll_deadline().is_none();
         let verdict = if is_silent { Ok(()) } else { Err("a deposed reconciler keeps running".into()) };
         self.judge("orders", verdict);
-        self.end_leadership(replica);
-        self.rest(replica);
+        self.end_leadership(controller);
+        self.rest(controller);
     }
 
     /// Closes the leadership's sessions. Requests already sent stay in flight.
-    pub fn end_leadership(&mut self, replica: usize) {
-        let leader_state = std::mem::replace(&mut self.replicas[replica].leader_state, LeaderState::Idle);
+    pub fn end_leadership(&mut self, controller: usize) {
+        let leader_state =
+            std::mem::replace(&mut self.controllers[controller].leader_state, LeaderState::Idle);
         if let LeaderState::Leading(leading) = leader_state {
             for session in leading.sessions.into_values() {
                 self.close_session(session);
@@ -292,7 +303,7 @@ impl World {
     }
 
     /// Applies deliberate bugs of the leader loop.
-    fn apply_breakage(&mut self, replica: usize, epoch: u64, action: Action) -> Action {
+    fn apply_breakage(&mut self, controller: usize, epoch: u64, action: Action) -> Action {
         match (self.broken, action) {
             (
                 Some(Breakage::ForgedFence),
@@ -309,7 +320,7 @@ impl World {
                 Some(Breakage::RingsIgnored),
                 Action::Transact { host, stored, fence, state, diff: given, picture },
             ) => {
-                let led = &self.replicas[replica].state;
+                let led = &self.controllers[controller].state;
                 let all = if led.epoch() == epoch { diff(&target(led, host), &picture).diff } else { *given };
                 Action::Transact { host, stored, fence, state, diff: Box::new(all), picture }
             }

@@ -40,7 +40,7 @@ pub struct Machine {
     pub frozen: BTreeSet<usize>,
     /// Faults that make all of it hang.
     pub dark: BTreeSet<usize>,
-    /// By fault: the replicas that do not reach it.
+    /// By fault: the controllers that do not reach it.
     pub management_cuts: BTreeMap<usize, Vec<usize>>,
     /// Faults that cut its transport.
     pub cut: BTreeSet<usize>,
@@ -169,8 +169,10 @@ impl World {
             }
         };
         let after = &self.machines[machine].db.rows;
-        self.trace
-            .note(self.now, format_args!("c{} {}:{} {what}", order.replica + 1, fence.epoch, fence.revision));
+        self.trace.note(
+            self.now,
+            format_args!("c{} {}:{} {what}", order.controller + 1, fence.epoch, fence.revision),
+        );
         if before == *after {
             return event;
         }

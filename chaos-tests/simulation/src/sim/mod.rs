@@ -6,6 +6,7 @@
 pub mod broken;
 mod clocks;
 pub mod consensus;
+pub mod controller;
 mod counting;
 pub mod ethernet;
 pub mod fabric;
@@ -25,7 +26,6 @@ mod paths;
 mod pool_calls;
 mod pools;
 mod queue;
-pub mod replica;
 mod rng;
 pub mod session;
 mod sharing;

@@ -1,4 +1,5 @@
-//! Simulated operators. They send requests in sessions, retry across replicas and track the expected state.
+//! Simulated operators. They send requests in sessions, retry across controllers and track the expected
+//! state.
 
 use std::{collections::BTreeMap, net::Ipv4Addr, time::Duration};
 
@@ -16,7 +17,7 @@ use super::{
     world::{SimEvent, World, transport},
 };
 
-/// How long an operator waits for one replica.
+/// How long an operator waits for one controller.
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// Attempts before an operator gives up and the outcome stays unknown.
 const ATTEMPTS: u32 = 7;
@@ -60,7 +61,7 @@ struct Request {
     id: Option<RequestId>,
     attempts: u32,
     attempt: u64,
-    replica: usize,
+    controller: usize,
 }
 
 /// What happens to an operator.
@@ -68,7 +69,7 @@ struct Request {
 pub enum OperatorEvent {
     /// Time to do something.
     Acts,
-    /// A request arrives at its replica.
+    /// A request arrives at its controller.
     Arrives {
         attempt: u64,
     },
@@ -148,14 +149,14 @@ impl World {
             operator.sequence = id.sequence;
             self.oracles.acknowledged.issued(id, &operation);
         }
-        let replica = operator.rng.index(self.replicas.len());
+        let controller = operator.rng.index(self.controllers.len());
         mark_unknown(&mut operator.networks, &operation);
-        operator.request = Some(Request { operation, id, attempts: 0, attempt: 0, replica });
+        operator.request = Some(Request { operation, id, attempts: 0, attempt: 0, controller });
         self.attempt(number, Duration::ZERO);
     }
 
-    /// Sends the request to the replica of its turn. Each try has a number of its own, so that a late answer
-    /// to an earlier one is not taken for its answer.
+    /// Sends the request to the controller of its turn. Each try has a number of its own, so that a late
+    /// answer to an earlier one is not taken for its answer.
     fn attempt(&mut self, number: usize, pause: Duration) {
         let operator = &mut self.operators[number];
         operator.last_attempt += 1;
@@ -173,8 +174,8 @@ impl World {
             return;
         }
         let Some(request) = &self.operators[number].request else { return };
-        let replica = request.replica;
-        let it = &self.replicas[replica];
+        let controller = request.controller;
+        let it = &self.controllers[controller];
         if !it.is_alive() {
             let delay = Duration::from_millis(20);
             let answer = Answer::NotLeader(None);
@@ -188,10 +189,10 @@ impl World {
         let command = Command {
             request: id,
             caller: None,
-            at: self.wall_clock(replica),
+            at: self.wall_clock(controller),
             operation: request.operation.clone(),
         };
-        self.propose(replica, command, Proposer::Operator { operator: number, attempt });
+        self.propose(controller, command, Proposer::Operator { operator: number, attempt });
     }
 
     fn request_answered(&mut self, number: usize, attempt: u64, answer: Answer) {
@@ -206,7 +207,7 @@ impl World {
     }
 
     fn try_again(&mut self, number: usize, leader: Option<usize>) {
-        let replicas = self.replicas.len();
+        let controllers = self.controllers.len();
         let operator = &mut self.operators[number];
         let Some(request) = &mut operator.request else { return };
         if request.attempts >= ATTEMPTS {
@@ -218,7 +219,7 @@ impl World {
             return self.act_later(number);
         }
         self.tally.count("requests retried");
-        request.replica = leader.unwrap_or((request.replica + 1) % replicas);
+        request.controller = leader.unwrap_or((request.controller + 1) % controllers);
         let pause = operator.rng.millis(20, 250);
         self.attempt(number, pause);
     }
@@ -331,7 +332,7 @@ impl World {
             2..=5 => Operation::UpdateNetwork { network, change: change(rng, &host, &pool) },
             6..=8 => Operation::MoveCenter { network, host },
             9 | 10 => Operation::MovePoolCenter { network, pool },
-            11..=13 => Operation::DisableHost { host },
+            11..=13 => Operation::DrainHost { host },
             14..=17 => self.enable_one(number, host),
             20..=22 => self.change_host(number, host),
             _ => self.remove_or_add(number, host),
@@ -349,7 +350,7 @@ impl World {
             })
             .collect();
         let place = self.operators[number].rng.index(disabled.len());
-        Operation::EnableHost { host: disabled.get(place).cloned().unwrap_or(host) }
+        Operation::UndrainHost { host: disabled.get(place).cloned().unwrap_or(host) }
     }
 
     /// Changes a host's transport address, its OVSDB endpoint, or both.

@@ -7,7 +7,7 @@ use super::{Breakage, Fault, FaultKind};
 /// The size and faults of a run. Unset values are derived from the seed.
 #[derive(Debug, Clone, Default)]
 pub struct Options {
-    pub replicas: Option<usize>,
+    pub controllers: Option<usize>,
     pub pools: Option<usize>,
     /// Number of hosts per pool.
     pub hosts: Option<usize>,

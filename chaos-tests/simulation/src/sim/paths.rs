@@ -9,7 +9,7 @@ use asterism_planner::{
 };
 use asterism_testkit::paths::{Defect, count};
 
-use super::{Breakage, Fault, FaultKind, firewalls::callback, replica::Message, world::World};
+use super::{Breakage, Fault, FaultKind, controller::Message, firewalls::callback, world::World};
 
 /// The duration of the one fault that outlasts all others. [`crate::oracle::sickness`] ends it.
 pub const LASTING: Duration = Duration::from_secs(3600);
@@ -41,36 +41,36 @@ impl World {
         self.defects_of(one).chain(self.defects_of(other)).chain(of_link)
     }
 
-    /// Whether a machine's bridge is connected to a replica.
-    pub fn calls(&self, machine: usize, replica: usize) -> bool {
+    /// Whether a machine's bridge is connected to a controller.
+    pub fn calls(&self, machine: usize, controller: usize) -> bool {
         let it = &self.machines[machine];
         let settings = it.db.rows.path_bridge.as_ref().and_then(|bridge| bridge.settings.as_ref());
         self.measures_paths
             && (!self.are_calls_filtered || self.broken == Some(Breakage::UnmeasuredIsClean))
             && it.switches()
-            && settings.is_some_and(|it| it.controller == callback(replica))
-            && !it.management_cuts.values().any(|replicas| replicas.contains(&replica))
+            && settings.is_some_and(|it| it.controller == callback(controller))
+            && !it.management_cuts.values().any(|controllers| controllers.contains(&controller))
     }
 
-    pub(super) fn test_paths(&mut self, replica: usize, generation: u64, round: &Round) {
-        let arrived = round.tests.iter().map(|test| self.run_test(replica, test)).collect();
+    pub(super) fn test_paths(&mut self, controller: usize, generation: u64, round: &Round) {
+        let arrived = round.tests.iter().map(|test| self.run_test(controller, test)).collect();
         let traffic = round.traffic_of.iter().map(|host| (*host, TrafficLevel::Quiet)).collect();
         let event = Event::Paths(PathNews::Counted(Counted { began: round.began, arrived, traffic }));
         for _ in 0..=self.twice.len() {
             let (delay, event) = (self.rng.frames.millis(700, 2000), event.clone());
             self.send(
                 delay,
-                replica,
-                self.replicas[replica].incarnation,
+                controller,
+                self.controllers[controller].incarnation,
                 Message::Notify { generation, event },
             );
         }
     }
 
-    fn run_test(&mut self, replica: usize, test: &Test) -> Option<[Vec<u32>; 2]> {
+    fn run_test(&mut self, controller: usize, test: &Test) -> Option<[Vec<u32>; 2]> {
         let machine = |host: HostId| {
             self.machine_at(&self.consensus.state().hosts().get(&host)?.ovsdb)
-                .filter(|it| self.calls(*it, replica))
+                .filter(|it| self.calls(*it, controller))
         };
         let Direction { from, to, .. } = test.directions[0];
         let (one, other) = (machine(from.host)?, machine(to.host)?);

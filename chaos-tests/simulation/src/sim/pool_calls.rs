@@ -23,8 +23,9 @@ pub struct Call {
 
 impl World {
     /// Sends a call. Without a session, the call fails at once.
-    pub fn call_pool(&mut self, replica: usize, pool: PoolId, ticket: u64, call: PoolCall) {
-        let super::leader_state::LeaderState::Leading(leading) = &self.replicas[replica].leader_state else {
+    pub fn call_pool(&mut self, controller: usize, pool: PoolId, ticket: u64, call: PoolCall) {
+        let super::leader_state::LeaderState::Leading(leading) = &self.controllers[controller].leader_state
+        else {
             return;
         };
         let Some(id) = leading.pools.get(&pool).copied() else { return };
@@ -33,9 +34,9 @@ impl World {
             let generation = link.generation;
             let outcome = CallOutcome::Unknown("no session".into());
             let event = Event::PoolCalled { pool, ticket, outcome };
-            return self.inform_of_pool(id, replica, generation, event);
+            return self.inform_of_pool(id, controller, generation, event);
         }
-        self.trace.note(self.now, format_args!("call {pool} by c{}: {call}", replica + 1));
+        self.trace.note(self.now, format_args!("call {pool} by c{}: {call}", controller + 1));
         let call = Call { link: id, connection: link.connection, side: link.side, ticket, call };
         let delay = self.rng.network.millis(1, 120);
         self.later(delay, SimEvent::Pool(PoolEvent::Arrives(Box::new(call))));
@@ -99,8 +100,8 @@ impl World {
         } else {
             CallOutcome::Unknown("the session ended".into())
         };
-        let (replica, generation, pool) = (link.replica, link.generation, link.pool);
+        let (controller, generation, pool) = (link.controller, link.generation, link.pool);
         let event = Event::PoolCalled { pool, ticket: call.ticket, outcome };
-        self.inform_of_pool(call.link, replica, generation, event);
+        self.inform_of_pool(call.link, controller, generation, event);
     }
 }

@@ -19,10 +19,10 @@ use asterism_testkit::pool::FakePool;
 
 use super::{
     Breakage, Time,
+    controller::Message,
     machine::Machine,
     maintenance::{Maintenance, move_tunnels},
     pool_calls::Call,
-    replica::Message,
     world::{SimEvent, World, transport},
 };
 
@@ -52,7 +52,7 @@ pub struct XapiSide {
 
 /// A leader's session with a pool.
 pub struct PoolLink {
-    pub replica: usize,
+    pub controller: usize,
     pub generation: u64,
     pub pool: PoolId,
     pub side: usize,
@@ -154,15 +154,15 @@ fn host_uuid(pool: u128, machine: usize) -> XapiUuid {
 }
 
 impl World {
-    pub fn open_pool_session(&mut self, replica: usize, generation: u64, pool: PoolId) {
-        self.close_pool_session(replica, pool);
-        let state = &self.replicas[replica].state;
+    pub fn open_pool_session(&mut self, controller: usize, generation: u64, pool: PoolId) {
+        self.close_pool_session(controller, pool);
+        let state = &self.controllers[controller].state;
         let uuid = state.pools().get(&pool).and_then(|pool| pool.xapi()).map(|xapi| xapi.uuid);
         let Some(side) = self.sides.iter().position(|side| Some(side.inventory.uuid) == uuid) else { return };
         self.last_session += 1;
         let id = self.last_session;
         let link = PoolLink {
-            replica,
+            controller,
             generation,
             pool,
             side,
@@ -172,15 +172,16 @@ impl World {
             last_delivery: self.now,
         };
         self.pool_sessions.insert(id, link);
-        if let Some(leading) = self.leading(replica, generation) {
+        if let Some(leading) = self.leading(controller, generation) {
             leading.pools.insert(pool, id);
         }
         let delay = self.rng.network.millis(2, 80);
         self.later(delay, SimEvent::Pool(PoolEvent::Dial(id)));
     }
 
-    pub fn close_pool_session(&mut self, replica: usize, pool: PoolId) {
-        let super::leader_state::LeaderState::Leading(leading) = &mut self.replicas[replica].leader_state
+    pub fn close_pool_session(&mut self, controller: usize, pool: PoolId) {
+        let super::leader_state::LeaderState::Leading(leading) =
+            &mut self.controllers[controller].leader_state
         else {
             return;
         };
@@ -202,13 +203,13 @@ impl World {
 
     fn dial_pool(&mut self, id: u64) {
         let Some(link) = self.pool_sessions.get_mut(&id) else { return };
-        if !self.replicas[link.replica].is_running() {
+        if !self.controllers[link.controller].is_running() {
             return self.later(Duration::from_millis(20), SimEvent::Pool(PoolEvent::Dial(id)));
         }
         if !self.sides[link.side].answers() {
-            let (replica, generation, pool) = (link.replica, link.generation, link.pool);
+            let (controller, generation, pool) = (link.controller, link.generation, link.pool);
             let event = Event::PoolLost { pool, why: "no answer".into() };
-            self.inform_of_pool(id, replica, generation, event);
+            self.inform_of_pool(id, controller, generation, event);
             let delay = self.rng.network.millis(500, 3_000);
             return self.later(delay, SimEvent::Pool(PoolEvent::Dial(id)));
         }
@@ -219,15 +220,15 @@ impl World {
         self.later(delay, SimEvent::Pool(PoolEvent::Show(id)));
     }
 
-    pub fn inform_of_pool(&mut self, id: u64, replica: usize, generation: u64, event: Event) {
+    pub fn inform_of_pool(&mut self, id: u64, controller: usize, generation: u64, event: Event) {
         let delay = self.rng.network.micros(50, 2_000);
         let mut at = self.now + delay;
         if let Some(link) = self.pool_sessions.get_mut(&id) {
             at = at.max(link.last_delivery);
             link.last_delivery = at;
         }
-        let incarnation = self.replicas[replica].incarnation;
-        self.send(at.since(self.now), replica, incarnation, Message::Notify { generation, event });
+        let incarnation = self.controllers[controller].incarnation;
+        self.send(at.since(self.now), controller, incarnation, Message::Notify { generation, event });
     }
 
     /// Something in the pool's database has changed.
@@ -250,14 +251,14 @@ impl World {
             return self.later(Duration::from_millis(200), SimEvent::Pool(PoolEvent::Show(id)));
         }
         link.is_show_due = false;
-        let (replica, generation, pool) = (link.replica, link.generation, link.pool);
+        let (controller, generation, pool) = (link.controller, link.generation, link.pool);
         let inventory = Arc::new(side.inventory.clone());
         let mut picture = side.fake.shows.clone();
         if self.broken == Some(Breakage::GuestsHidden) {
             picture.networks.values_mut().for_each(|network| network.vms.clear());
         }
         let picture = Arc::new(picture);
-        self.inform_of_pool(id, replica, generation, Event::PoolPicture { pool, inventory, picture });
+        self.inform_of_pool(id, controller, generation, Event::PoolPicture { pool, inventory, picture });
     }
 
     /// Ends the sessions after the master stops or changes.
@@ -268,9 +269,9 @@ impl World {
             let Some(link) = self.pool_sessions.get_mut(&id).filter(|link| link.is_up) else { continue };
             link.is_up = false;
             link.is_show_due = false;
-            let (replica, generation, pool) = (link.replica, link.generation, link.pool);
+            let (controller, generation, pool) = (link.controller, link.generation, link.pool);
             let event = Event::PoolLost { pool, why: "the connection was closed".into() };
-            self.inform_of_pool(id, replica, generation, event);
+            self.inform_of_pool(id, controller, generation, event);
             let delay = self.rng.network.millis(100, 1_500);
             self.later(delay, SimEvent::Pool(PoolEvent::Dial(id)));
         }

@@ -10,8 +10,8 @@ use asterism_planner::{ClaimOutcome, Event, paths::PathNews};
 
 use super::{
     Breakage, Time,
+    controller::Message,
     ethernet::Mac,
-    replica::Message,
     world::{SimEvent, World},
 };
 
@@ -22,7 +22,7 @@ const SILENCE: Duration = Duration::from_secs(3);
 
 /// A session, or the attempt to make one.
 pub struct Session {
-    pub replica: usize,
+    pub controller: usize,
     pub generation: u64,
     pub host: HostId,
     /// The machine with the host's address, if any.
@@ -53,7 +53,7 @@ pub enum Work {
 pub struct Order {
     pub session: u64,
     pub connection: u64,
-    pub replica: usize,
+    pub controller: usize,
     pub generation: u64,
     pub host: HostId,
     pub machine: usize,
@@ -65,13 +65,19 @@ pub struct Order {
 }
 
 impl World {
-    pub fn open_session(&mut self, replica: usize, generation: u64, host: HostId, endpoint: &OvsdbEndpoint) {
-        self.disconnect(replica, generation, host);
+    pub fn open_session(
+        &mut self,
+        controller: usize,
+        generation: u64,
+        host: HostId,
+        endpoint: &OvsdbEndpoint,
+    ) {
+        self.disconnect(controller, generation, host);
         self.last_session += 1;
         let id = self.last_session;
         let machine = self.machine_at(endpoint);
         let session = Session {
-            replica,
+            controller,
             generation,
             host,
             machine,
@@ -86,15 +92,15 @@ impl World {
             failures: 0,
         };
         self.sessions.insert(id, session);
-        if let Some(leading) = self.leading(replica, generation) {
+        if let Some(leading) = self.leading(controller, generation) {
             leading.sessions.insert(host, id);
         }
         let delay = self.rng.network.micros(300, 20_000);
         self.later(delay, SimEvent::Dial(id));
     }
 
-    pub fn disconnect(&mut self, replica: usize, generation: u64, host: HostId) {
-        let session = self.leading(replica, generation).and_then(|leading| leading.sessions.remove(&host));
+    pub fn disconnect(&mut self, controller: usize, generation: u64, host: HostId) {
+        let session = self.leading(controller, generation).and_then(|leading| leading.sessions.remove(&host));
         if let Some(session) = session {
             self.close_session(session);
         }
@@ -108,10 +114,10 @@ impl World {
         }
     }
 
-    /// Whether a replica's packets reach a machine, which runs.
-    pub(super) fn reaches(&self, replica: usize, machine: usize) -> bool {
+    /// Whether a controller's packets reach a machine, which runs.
+    pub(super) fn reaches(&self, controller: usize, machine: usize) -> bool {
         let it = &self.machines[machine];
-        it.is_on() && !it.management_cuts.values().any(|cut| cut.contains(&replica))
+        it.is_on() && !it.management_cuts.values().any(|cut| cut.contains(&controller))
     }
 
     /// Whether orders and pictures pass without delay, and none is still late from an earlier fault.
@@ -121,7 +127,7 @@ impl World {
         session.is_up
             && session.was_shown
             && session.late.is_empty()
-            && self.reaches(session.replica, number)
+            && self.reaches(session.controller, number)
             && machine.serves()
             && machine.slowed.is_empty()
             && machine.resets.is_empty()
@@ -138,11 +144,13 @@ impl World {
     /// An attempt to connect is over.
     pub fn dial(&mut self, id: u64) {
         let Some(session) = self.sessions.get(&id) else { return };
-        if !self.replicas[session.replica].is_running() {
+        if !self.controllers[session.controller].is_running() {
             return self.later(Duration::from_millis(20), SimEvent::Dial(id));
         }
         let answers = session.machine.is_some_and(|machine| {
-            self.reaches(session.replica, machine) && self.machines[machine].serves() && self.listens(machine)
+            self.reaches(session.controller, machine)
+                && self.machines[machine].serves()
+                && self.listens(machine)
         });
         let delay = self.rng.network.micros(200, 4_000);
         let Some(session) = self.sessions.get_mut(&id) else { return };
@@ -167,13 +175,13 @@ impl World {
 
     fn notify_lost(&mut self, id: u64, why: &str) {
         let Some(session) = self.sessions.get(&id) else { return };
-        let (replica, generation, host) = (session.replica, session.generation, session.host);
+        let (controller, generation, host) = (session.controller, session.generation, session.host);
         let event = Event::SessionLost { host, why: why.into() };
-        self.inform(id, replica, generation, event);
+        self.inform(id, controller, generation, event);
     }
 
     /// Delivers a session's events to the leader in order.
-    pub(super) fn inform(&mut self, id: u64, replica: usize, generation: u64, event: Event) {
+    pub(super) fn inform(&mut self, id: u64, controller: usize, generation: u64, event: Event) {
         let delay = self.rng.network.micros(20, 400);
         let at = self.now + delay;
         let at = match self.sessions.get_mut(&id) {
@@ -183,13 +191,13 @@ impl World {
             }
             None => at,
         };
-        let incarnation = self.replicas[replica].incarnation;
+        let incarnation = self.controllers[controller].incarnation;
         let span = at.since(self.now);
         if !self.twice.is_empty() && self.rng.network.chance(30) {
             self.tally.count("events delivered twice");
-            self.send(span, replica, incarnation, Message::Notify { generation, event: event.clone() });
+            self.send(span, controller, incarnation, Message::Notify { generation, event: event.clone() });
         }
-        self.send(span, replica, incarnation, Message::Notify { generation, event });
+        self.send(span, controller, incarnation, Message::Notify { generation, event });
     }
 
     /// Drops a connection and reconnects. Outstanding orders have unknown outcomes.
@@ -202,7 +210,7 @@ impl World {
         session.is_show_due = false;
         session.late.clear();
         session.unshown_ports.clear();
-        let (replica, generation) = (session.replica, session.generation);
+        let (controller, generation) = (session.controller, session.generation);
         self.tally.count("sessions lost");
         let waiting: Vec<u64> = self
             .orders
@@ -214,7 +222,7 @@ impl World {
             if let Some(order) = self.orders.get_mut(&order) {
                 order.is_awaited = false;
                 let event = unknown(order, why);
-                self.inform(id, replica, generation, event);
+                self.inform(id, controller, generation, event);
             }
         }
         self.notify_lost(id, why);
@@ -238,7 +246,7 @@ impl World {
     /// Whether the leader's connections to a machine have lasted since a VM got its port, and none has shown
     /// the port. What a deposed leader has seen causes no flush.
     pub(super) fn is_port_unshown(&self, machine: usize, mac: Mac) -> bool {
-        let sessions = self.sessions.values().filter(|it| Some(it.replica) == self.consensus.leader);
+        let sessions = self.sessions.values().filter(|it| Some(it.controller) == self.consensus.leader);
         let mut sessions = sessions.filter(|it| it.machine == Some(machine)).peekable();
         sessions.peek().is_some() && sessions.all(|it| it.unshown_ports.contains(&mac))
     }
@@ -267,14 +275,15 @@ impl World {
         else {
             return;
         };
-        if !(self.reaches(session.replica, machine) && self.machines[machine].serves()) {
+        if !(self.reaches(session.controller, machine) && self.machines[machine].serves()) {
             self.lose_session(id, "no answer to a probe");
         }
     }
 
     /// Sends an order if the host has a session.
-    pub fn order(&mut self, replica: usize, host: HostId, work: Work) {
-        let super::leader_state::LeaderState::Leading(leading) = &self.replicas[replica].leader_state else {
+    pub fn order(&mut self, controller: usize, host: HostId, work: Work) {
+        let super::leader_state::LeaderState::Leading(leading) = &self.controllers[controller].leader_state
+        else {
             return;
         };
         let generation = leading.generation;
@@ -284,7 +293,7 @@ impl World {
             Some(machine) => Order {
                 session: id,
                 connection: session.connection,
-                replica,
+                controller,
                 generation,
                 host,
                 machine,
@@ -301,7 +310,7 @@ impl World {
                         Event::Transacted { host, fence, outcome: Outcome::Rejected("not sent".into()) }
                     }
                 };
-                return self.inform(id, replica, generation, event);
+                return self.inform(id, controller, generation, event);
             }
         };
         let slow = self.slowness(order.machine);
@@ -339,7 +348,7 @@ impl World {
             it.backlog.push(number);
             return;
         }
-        if !self.reaches(order.replica, machine) {
+        if !self.reaches(order.controller, machine) {
             // The order is retransmitted while the connection lives. Some orders got through before the cut.
             let is_alive = self
                 .sessions
@@ -378,7 +387,7 @@ impl World {
             // The next picture shows the outcome.
             self.show_soon(order.session);
         } else if order.is_awaited {
-            self.inform(order.session, order.replica, order.generation, event);
+            self.inform(order.session, order.controller, order.generation, event);
         }
     }
 
@@ -387,9 +396,9 @@ impl World {
         let Some(order) = self.orders.get_mut(&number).filter(|order| order.is_awaited) else { return };
         order.is_awaited = false;
         let event = unknown(order, "no answer within 5 s");
-        let (id, replica, generation) = (order.session, order.replica, order.generation);
+        let (id, controller, generation) = (order.session, order.controller, order.generation);
         self.tally.count("orders overdue");
-        self.inform(id, replica, generation, event);
+        self.inform(id, controller, generation, event);
         if let Some(session) = self.sessions.get_mut(&id).filter(|session| session.is_up) {
             session.late.insert(number);
             self.notify_lost(id, "an answer is overdue");
@@ -434,14 +443,14 @@ impl World {
             return;
         };
         let Some(machine) = session.machine else { return };
-        if !self.reaches(session.replica, machine)
+        if !self.reaches(session.controller, machine)
             || !self.machines[machine].serves()
             || !session.late.is_empty()
         {
             let delay = self.delay(machine, Duration::from_millis(150));
             return self.later(delay, SimEvent::Show(id));
         }
-        let (replica, generation, host) = (session.replica, session.generation, session.host);
+        let (controller, generation, host) = (session.controller, session.generation, session.host);
         let Some(session) = self.sessions.get_mut(&id) else { return };
         session.is_show_due = false;
         session.unshown_ports.clear();
@@ -451,11 +460,11 @@ impl World {
         }
         let mut picture = self.picture(machine);
         picture.callback =
-            (self.has_firewalls || self.measures_paths).then(|| super::firewalls::callback(replica));
-        if self.calls(machine, replica) {
-            self.inform(id, replica, generation, Event::Paths(PathNews::Called(host)));
+            (self.has_firewalls || self.measures_paths).then(|| super::firewalls::callback(controller));
+        if self.calls(machine, controller) {
+            self.inform(id, controller, generation, Event::Paths(PathNews::Called(host)));
         }
-        self.inform(id, replica, generation, Event::Picture { host, picture: Arc::new(picture) });
+        self.inform(id, controller, generation, Event::Picture { host, picture: Arc::new(picture) });
     }
 }
 

@@ -1,4 +1,4 @@
-//! Faults of the links between sites. Each pool is a site, with the replica of the same number.
+//! Faults of the links between sites. Each pool is a site, with the controller of the same number.
 
 use super::{
     Breakage, FaultKind,
@@ -19,13 +19,13 @@ impl World {
             return true;
         }
         if kind == FaultKind::SiteCut {
-            let others = Vec::from_iter((0..self.replicas.len()).filter(|other| *other != site));
+            let others = Vec::from_iter((0..self.controllers.len()).filter(|other| *other != site));
             for other in others.iter().filter(|_| site <= others.len()) {
-                self.cut_replicas(number, site, *other);
+                self.cut_controllers(number, site, *other);
             }
             for machine in 0..self.machines.len() {
-                let replicas = if near.contains(&machine) { others.clone() } else { vec![site] };
-                self.machines[machine].management_cuts.insert(number, replicas);
+                let controllers = if near.contains(&machine) { others.clone() } else { vec![site] };
+                self.machines[machine].management_cuts.insert(number, controllers);
                 self.watch_silence(machine);
             }
         }

@@ -23,7 +23,7 @@ impl World {
     pub(super) fn report_quiet(&mut self, machine: usize) {
         self.later(SWITCH_QUIET, SimEvent::Quiet(machine));
         if self.machines[machine].serves() && self.broken != Some(Breakage::QuietUnreported) {
-            let reads = |world: &Self, replica| world.reaches(replica, machine);
+            let reads = |world: &Self, controller| world.reaches(controller, machine);
             self.inform_leaders(machine, reads, |host| Event::SwitchQuiet { host });
         }
     }
@@ -31,7 +31,7 @@ impl World {
     /// Tells the leaders which bridges for test packets are no longer connected to them.
     pub fn report_lost_calls(&mut self) {
         for machine in 0..self.machines.len() {
-            let has_hung_up = |world: &Self, replica| !world.calls(machine, replica);
+            let has_hung_up = |world: &Self, controller| !world.calls(machine, controller);
             self.inform_leaders(machine, has_hung_up, |host| Event::Paths(PathNews::HungUp(host)));
         }
     }
@@ -44,9 +44,9 @@ impl World {
     ) {
         for id in self.sessions_to(machine) {
             let session = &self.sessions[&id];
-            let (replica, generation, host) = (session.replica, session.generation, session.host);
-            if is_concerned(self, replica) {
-                self.inform(id, replica, generation, event(host));
+            let (controller, generation, host) = (session.controller, session.generation, session.host);
+            if is_concerned(self, controller) {
+                self.inform(id, controller, generation, event(host));
             }
         }
     }

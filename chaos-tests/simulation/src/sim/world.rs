@@ -17,6 +17,7 @@ use asterism_testkit::{host::Link, paths::Defect};
 use super::{
     Breakage, Fault, Options, Rng, Tally, Time, Violation,
     consensus::Consensus,
+    controller::{Controller, Message},
     ethernet::{Mac, Segment, Vm},
     fabric::{Fabric, Place},
     learning::{AGEING, SHORT_AGEING},
@@ -24,7 +25,6 @@ use super::{
     operator::{Operator, OperatorEvent, name},
     pools::{PoolEvent, PoolLink, XapiSide},
     queue::Queue,
-    replica::{Message, Replica},
     session::{Order, Session},
     trace::Trace,
     vlans::Vlan,
@@ -46,8 +46,8 @@ pub struct World {
     pub rng: Streams,
     pub broken: Option<Breakage>,
     pub consensus: Consensus,
-    pub replicas: Vec<Replica>,
-    /// Faults that cut two replicas off from one another.
+    pub controllers: Vec<Controller>,
+    /// Faults that cut two controllers off from one another.
     pub cuts: BTreeMap<(usize, usize), BTreeSet<usize>>,
     pub machines: Vec<Machine>,
     /// Faults that cut two machines off from one another.
@@ -117,7 +117,7 @@ pub enum SimEvent {
     Replicated(u64),
     Overdue(u64),
     Message {
-        replica: usize,
+        controller: usize,
         incarnation: u64,
         message: Message,
     },
@@ -155,9 +155,9 @@ impl World {
     /// Creates an initialised cluster with pools and without a leader.
     pub fn new(seed: u64, options: &Options, plan: Vec<Fault>) -> Self {
         let mut rng = Rng::of(seed, "layout");
-        let replicas = options.replicas.unwrap_or_else(|| if rng.chance(80) { 3 } else { 5 });
+        let controllers = options.controllers.unwrap_or_else(|| if rng.chance(80) { 3 } else { 5 });
         let pools = options.pools.unwrap_or_else(|| rng.choose(&[(3, 1), (5, 2), (3, 3)]));
-        let mut world = Self::without_hosts(seed, options, replicas, plan);
+        let mut world = Self::without_hosts(seed, options, controllers, plan);
         world.operators = (1..=rng.between(1, 3))
             .map(|number| Operator::new(usize::try_from(number).unwrap_or(1) - 1, seed, options))
             .collect();
@@ -175,7 +175,7 @@ impl World {
     }
 
     /// Creates an initialised cluster in which nothing is scheduled yet.
-    pub(crate) fn without_hosts(seed: u64, options: &Options, replicas: usize, plan: Vec<Fault>) -> Self {
+    pub(crate) fn without_hosts(seed: u64, options: &Options, controllers: usize, plan: Vec<Fault>) -> Self {
         let mut frames = Rng::of(seed, "frames");
         let (ageing, has_many_vms) = (frames.choose(&[(3, AGEING), (1, SHORT_AGEING)]), frames.chance(75));
         let mut world = Self {
@@ -190,8 +190,8 @@ impl World {
             },
             broken: options.broken,
             consensus: Consensus::default(),
-            replicas: (1..=replicas)
-                .map(|node| Replica::new(NodeId(u64::try_from(node).unwrap_or(0))))
+            controllers: (1..=controllers)
+                .map(|node| Controller::new(NodeId(u64::try_from(node).unwrap_or(0))))
                 .collect(),
             cuts: BTreeMap::new(),
             machines: Vec::new(),
@@ -339,8 +339,8 @@ impl World {
             SimEvent::RaftTick => self.raft_tick(),
             SimEvent::Replicated(id) => self.replicated(id),
             SimEvent::Overdue(id) => self.overdue(id),
-            SimEvent::Message { replica, incarnation, message } => {
-                self.deliver(replica, incarnation, message)
+            SimEvent::Message { controller, incarnation, message } => {
+                self.deliver(controller, incarnation, message)
             }
             SimEvent::Dial(session) => self.dial(session),
             SimEvent::Silence { session, connection } => self.silence(session, connection),
@@ -406,16 +406,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_resumed_replica_receives_old_events_before_new_ones() {
+    fn a_resumed_controller_receives_old_events_before_new_ones() {
         let mut world = World::new(1, &Options::default(), Vec::new());
-        let incarnation = world.replicas[0].incarnation;
+        let incarnation = world.controllers[0].incarnation;
         let news = |number| Message::Notify { generation: number, event: Event::Wake };
-        world.replicas[0].paused.insert(0);
+        world.controllers[0].paused.insert(0);
         for number in 0..20 {
             world.deliver(0, incarnation, news(number));
         }
-        world.replicas[0].paused.clear();
-        world.resume_replica(0);
+        world.controllers[0].paused.clear();
+        world.resume_controller(0);
         world.send(Duration::from_micros(20), 0, incarnation, news(20));
         let mut received = Vec::new();
         while let Some((_, what)) = world.queue.take() {

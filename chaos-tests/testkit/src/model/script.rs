@@ -4,21 +4,20 @@
 //! [@MS] [sN#SEQ] VERB ...
 //! init lab | session | claim c1 | pool p1 | remove-pool p1 [force]
 //! host p1/a 10.0.0.1 | host p1/a lan=10.0.0.1/9000 san=10.1.0.1 ovsdb=ssl:10.0.0.1 datapath=netdev
-//! change-host p1/a lan=10.0.0.9 san=-/9000 remove=wan ovsdb=tcp:10.0.0.9 (`-` leaves the address, and what has no `/` the MTU)
-//! guard h1 present|absent [certificate=a] [epoch=1] | keys HEX [first] | protected-ports h1 missing|present
-//! enable p1/a | disable p1/a | remove p1/a [force] | forget h1 [epoch=1] | uplinks h1 one|several [epoch=1]
-//! network n p1 p2:san:host encap=gre mtu=1400 vni=7 prefer=p2 resilience=dual detection=fast encrypted=yes by=certificates
-//! update n set=p2:san remove=p1 host=p2:b host=p1:- prefer=p2 prefer=- mtu=1400 detection=normal shape=mesh
-//! network n p1 gateway=p1:site:120 | update n gateway=p1:site:120:clear | update n gateway=-
-//! network n p1 tunnels=shared | update n tunnels=own | settings default-tunnels=shared
-//! network n p1 subnet=192.168.7.0/24 | update n pin=vm:db@192.168.7.2 | update n subnet=- (more in `subnet.rs`)
-//! invite c4 10.0.0.4:7400 [learner] [replaces=c1] | join c4 | retire c4 | drain-node c1 | undrain-node c1
-//! renew c3 10.0.0.3:7400 | readmit c3 DIRECTORY
-//! batch JSON (its stored form)
-//! restore [c1 c2 ...] (of the state itself) | recover c1 c2 ...
-//! delete n | move n p1/a | move-pool n p1 | settings bfd=4000 mode=read-only | level 2 | reseal KEY [KEY:HEX>KEY:HEX ...]
-//! adopt [epoch=1] [based=5] n1:vni=7:p1=h1:p2=h4+h5~h5>h6:center=p1:next=p2~:cause=dead
-//! adopt n1:vni=7:wiring=mesh:temporary=9 (a member stands for its trunk)
+//! change-host p1/a lan=10.0.0.9 san=-/9000 remove=wan ovsdb=tcp:10.0.0.9 (`-` leaves the address, and what
+//! has no `/` the MTU) guard h1 present|absent [certificate=a] [epoch=1] | keys HEX [first] | protected-ports
+//! h1 missing|present enable p1/a | disable p1/a | remove p1/a [force] | forget h1 [epoch=1] | uplinks h1
+//! one|several [epoch=1] network n p1 p2:san:host encap=gre mtu=1400 vni=7 prefer=p2 resilience=dual
+//! detection=fast encrypted=yes by=certificates update n set=p2:san remove=p1 host=p2:b host=p1:- prefer=p2
+//! prefer=- mtu=1400 detection=normal shape=mesh network n p1 gateway=p1:site:120 | update n
+//! gateway=p1:site:120:clear | update n gateway=- network n p1 tunnels=shared | update n tunnels=own |
+//! settings default-tunnels=shared network n p1 subnet=192.168.7.0/24 | update n pin=vm:db@192.168.7.2 |
+//! update n subnet=- (more in `subnet.rs`) invite c4 10.0.0.4:7400 [learner] [replaces=c1] | join c4 | retire
+//! c4 | drain-node c1 | undrain-node c1 renew c3 10.0.0.3:7400 | readmit c3 DIRECTORY batch JSON (its stored
+//! form) restore [c1 c2 ...] (of the state itself) | recover c1 c2 ... delete n | move n p1/a | move-pool n
+//! p1 | settings bfd=4000 mode=read-only | level 2 | reseal KEY [KEY:HEX>KEY:HEX ...] adopt [epoch=1]
+//! [based=5] n1:vni=7:p1=h1:p2=h4+h5~h5>h6:center=p1:next=p2~:cause=dead adopt
+//! n1:vni=7:wiring=mesh:temporary=9 (a member stands for its trunk)
 //! ```
 //! In a plan, `+` is before the standby, `~` before who is drained (of its standby alone with `/standby`),
 //! `>` before the next center; `~` after the next pool says that the root is drained.
@@ -103,8 +102,8 @@ fn parse_operation(verb: &str, words: &[&str], state: &NetworkState) -> Operatio
         "change-host" => {
             Operation::UpdateHost { host: parse_as(first()), change: parse_host_change(&words[1..]) }
         }
-        "enable" => Operation::EnableHost { host: parse_as(first()) },
-        "disable" => Operation::DisableHost { host: parse_as(first()) },
+        "enable" => Operation::UndrainHost { host: parse_as(first()) },
+        "disable" => Operation::DrainHost { host: parse_as(first()) },
         "remove" => Operation::RemoveHost { host: parse_as(first()), force: words.contains(&"force") },
         "forget" => Operation::ForgetHost {
             host: HostId(parse_id(first(), 'h')),

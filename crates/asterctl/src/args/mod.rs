@@ -2,9 +2,9 @@
 
 mod access;
 mod attachment;
+mod controller;
 mod force;
 mod gateway;
-mod member;
 pub mod password;
 mod transport;
 
@@ -19,9 +19,9 @@ pub use asterism_client::{
     time::duration,
 };
 pub use attachment::{AttachmentArg, XapiAttachments, attachments, complete_transports};
+pub use controller::ControllerArg;
 pub use force::ForceArgs;
 pub use gateway::{GATEWAY, gateway};
-pub use member::MemberArg;
 pub use transport::{TransportArg, TransportChangeArg, transport_changes, transports};
 
 use crate::{change::confirm::can_ask, output::OutputArgs};

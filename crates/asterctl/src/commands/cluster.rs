@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
 use anyhow::Result;
-use asterism_api::{Class, Reason, client::RestoreSnapshot, v1};
+use asterism_api::{Class, Reason, client::RestoreBackup, v1};
 use asterism_model::{
     ClusterId, ClusterSettings, Mode, Name, NodeId, Operation, SettingsChange, backup::Backup,
     trunk::TunnelMode,
@@ -11,9 +11,9 @@ use asterism_model::{
 use clap::{Args, Subcommand, builder::BoolishValueParser};
 
 use crate::{
-    args::{ConsistencyArgs, MemberArg, WriteArgs},
+    args::{ConsistencyArgs, ControllerArg, WriteArgs},
     change::{Change, confirm},
-    commands::snapshot,
+    commands::backup,
     connection::ConnectionArgs,
     context::Context,
     exit::{Problem, usage},
@@ -45,7 +45,7 @@ Examples:
 pub struct Init {
     /// Controller: its id and the address at which other controllers reach it
     #[arg(long = "controller", value_name = "ID=HOST:PORT", required = true)]
-    members: Vec<MemberArg>,
+    members: Vec<ControllerArg>,
 
     /// Cluster name [default: from the contacted controller's configuration]
     #[arg(long)]
@@ -65,7 +65,7 @@ pub struct Init {
 
 impl Init {
     pub async fn run(self, mut connection: ConnectionArgs) -> Result<()> {
-        let restored = self.restore.as_deref().map(snapshot::read).transpose()?;
+        let restored = self.restore.as_deref().map(backup::read).transpose()?;
         let identity = restored.as_ref().map(|(_, backup)| backup.head.cluster.clone());
         let cluster_id = identity.as_ref().map(|identity| identity.id).or(self.cluster_id);
         let cluster_id = cluster_id.unwrap_or_else(|| ClusterId(rand::random()));
@@ -90,7 +90,7 @@ impl Init {
             }
         })?;
         if let Some((bytes, _)) = restored {
-            context.client.call(RestoreSnapshot(Arc::from(bytes))).await.map_err(|failure| {
+            context.client.call(RestoreBackup(Arc::from(bytes))).await.map_err(|failure| {
                 failure.with_hint(
                     "the cluster was created, but its state is not restored yet; run the same command \
                     again",
@@ -104,7 +104,7 @@ impl Init {
 
     pub fn request(&self, cluster_id: ClusterId) -> Result<v1::InitClusterRequest> {
         let mut members = BTreeMap::new();
-        for MemberArg { node, address } in &self.members {
+        for ControllerArg { node, address } in &self.members {
             if members.insert(*node, address.to_string()).is_some() {
                 return Err(usage(format!(
                     "--controller: controller {node} is given twice; expected each id once"
@@ -119,7 +119,7 @@ impl Init {
     }
 }
 
-/// Refuses used ids: surviving replicas of the old timeline would treat such nodes as their members.
+/// Refuses used ids: surviving controllers of the old timeline would treat such nodes as their members.
 fn require_new_ids(request: &v1::InitClusterRequest, backup: &Backup) -> Result<()> {
     let retired = backup.state.membership().retired();
     let is_used = |node: &&NodeId| backup.head.members.contains_key(*node) || retired.contains(*node);

@@ -73,7 +73,7 @@ impl Export {
         let mut all: Configuration = serde_json::from_str(&context.client.call(request).await?.json)
             .context("the configuration can't be read; use the asterctl of the cluster's version")?;
         // The hosts of an XCP-ng pool come and go by themselves. Only a drain is an operator's decision.
-        all.hosts.retain(|host| host.ovsdb.is_some() || host.standing == Some(Standing::Disabled));
+        all.hosts.retain(|host| host.ovsdb.is_some() || host.standing == Some(Standing::Drained));
         let sections = if self.only.is_empty() { Section::value_variants() } else { &self.only };
         let bytes = match &self.dir {
             Some(dir) if dir != asterism_file::STDOUT => self.write_files(dir, &all, sections)?,

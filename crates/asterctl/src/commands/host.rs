@@ -311,7 +311,7 @@ pub struct Drain {
 
 impl Drain {
     pub fn operation(&self) -> Operation {
-        Operation::DisableHost { host: self.host.clone() }
+        Operation::DrainHost { host: self.host.clone() }
     }
 
     pub fn done(&self) -> String {
@@ -339,7 +339,7 @@ pub struct Undrain {
 
 impl Undrain {
     pub fn operation(&self) -> Operation {
-        Operation::EnableHost { host: self.host.clone() }
+        Operation::UndrainHost { host: self.host.clone() }
     }
 
     pub fn done(&self) -> String {

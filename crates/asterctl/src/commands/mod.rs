@@ -4,8 +4,10 @@ pub mod adopt;
 pub mod alarm;
 pub mod apply;
 pub mod audit;
+pub mod backup;
 pub mod cluster;
 pub mod context;
+pub mod controller;
 pub mod events;
 pub mod explain;
 pub mod export;
@@ -14,7 +16,6 @@ pub mod health;
 pub mod host;
 pub mod leader;
 pub mod manual;
-pub mod member;
 pub mod network;
 pub mod pki;
 pub mod plan;
@@ -22,7 +23,6 @@ pub mod pool;
 mod prepare;
 pub mod proxy;
 pub mod secrets;
-pub mod snapshot;
 pub mod support_bundle;
 #[cfg(test)]
 mod tests;
@@ -66,11 +66,11 @@ pub async fn run(cli: Cli) -> Result<()> {
         Noun::Doctor(doctor) => doctor.run(&mut connect()?).await,
         Noun::SupportBundle(bundle) => bundle.run(&completed()?).await,
         Noun::Proxy(proxy) => proxy.run(&completed()?).await,
-        Noun::Member(verb) => verb.run(&mut connect()?).await,
+        Noun::Controller(verb) => verb.run(&mut connect()?).await,
         Noun::Leader(verb) => verb.run(&mut connect()?).await,
         Noun::Upgrade(verb) => verb.run(&mut connect()?).await,
         Noun::Secrets(verb) => verb.run(&mut connect()?).await,
-        Noun::Snapshot(verb) => verb.run(&completed()?).await,
+        Noun::Backup(verb) => verb.run(&completed()?).await,
         Noun::Pool(verb) => verb.run(&mut connect()?).await,
         Noun::Vm(verb) => verb.run(&mut connect()?).await,
         Noun::Network(verb) => verb.run(&mut connect()?).await,

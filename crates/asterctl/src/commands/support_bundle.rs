@@ -173,10 +173,11 @@ impl Bundle {
             }
         }
         self.add_events(client, consistency).await?;
-        for node in report.cluster.replicas.iter().filter(|it| it.reachable().is_some()).map(|it| it.node) {
+        for node in report.cluster.controllers.iter().filter(|it| it.reachable().is_some()).map(|it| it.node)
+        {
             let what = format!("metrics of controller {node}");
             if let Some(answer) = self.ask(client, &what, v1::GetMetricsRequest { node }).await {
-                self.add(&format!("metrics/replica{node}.txt"), &answer.openmetrics)?;
+                self.add(&format!("metrics/controller{node}.txt"), &answer.openmetrics)?;
             }
         }
         self.add("status.txt", &OverviewView::of(report, networks).text())

@@ -134,15 +134,16 @@ impl Test {
     async fn run(self, context: &mut Context) -> Result<()> {
         let index = require(context, &self.name).await?;
         let mut views = Vec::new();
-        for replica in context.client.cluster_status().await?.replicas {
-            let request = v1::TestWebhookRequest { name: self.name.to_string(), node: replica.node, index };
-            let error = match replica.reachable() {
+        for controller in context.client.cluster_status().await?.controllers {
+            let request =
+                v1::TestWebhookRequest { name: self.name.to_string(), node: controller.node, index };
+            let error = match controller.reachable() {
                 Some(_) => {
                     context.client.call(request).await.map_or_else(|it| Some(it.message), |it| it.error)
                 }
                 None => Some("the controller does not answer".into()),
             };
-            views.push(WebhookTestView::from(v1::WebhookTest { node: replica.node, error }));
+            views.push(WebhookTestView::from(v1::WebhookTest { node: controller.node, error }));
         }
         output::data(&output::list(self.output.output, index, &views)?)?;
         match views.iter().filter(|view| view.error.is_some()).count() {

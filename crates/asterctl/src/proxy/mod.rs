@@ -23,9 +23,10 @@ use tokio::{
 use crate::{connection::ConnectionArgs, exit::usage};
 pub use token::Token;
 
-/// The replicas' default for `limits.request_bytes`.
+/// The controllers' default for `limits.request_bytes`.
 const MAX_BODY_BYTES: usize = 4 << 20;
-/// Further connections wait. Event streams thus can't use up the requests that a replica allows by default.
+/// Further connections wait. Event streams thus can't use up the requests that a controller allows by
+/// default.
 const MAX_CONNECTIONS: usize = 128;
 /// The pause after a failed accept, which usually means that file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
@@ -39,7 +40,7 @@ pub struct Proxy {
 }
 
 impl Proxy {
-    /// Listens, and checks that a replica accepts the certificate.
+    /// Listens, and checks that a controller accepts the certificate.
     pub async fn bind(connection: &ConnectionArgs, address: SocketAddr, token: Token) -> Result<Self> {
         if !address.ip().is_loopback() {
             return Err(usage(format!(

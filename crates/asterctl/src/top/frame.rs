@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::{Page, Screen, Tab};
 use crate::{
     output::table::{counted, one_line, or_none},
-    view::cluster::{ClusterView, REPLICA_SUMMARY},
+    view::cluster::{CONTROLLER_SUMMARY, ClusterView},
 };
 
 const KEYS: &str = "q quit  Tab 1-5 tabs  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter";
@@ -25,13 +25,13 @@ const FRAME_LINES: u16 = 3;
 
 /// Draws the whole screen.
 pub fn draw(screen: &Screen, now: Instant, area: Rect, buffer: &mut Buffer) {
-    let [head, tabs, replicas, table, foot] = areas(screen, area);
+    let [head, tabs, controllers, table, foot] = areas(screen, area);
     head_line(screen, now).render(head, buffer);
     tabs_line(screen).render(tabs, buffer);
     if let Some(answer) = screen.answer.as_ref().filter(|_| screen.tab == Tab::Cluster) {
-        let rows = replica_rows(&answer.cluster);
+        let rows = controller_rows(&answer.cluster);
         let rows: Vec<&[String]> = rows.iter().map(Vec::as_slice).collect();
-        draw_table(&REPLICA_SUMMARY, &rows, 0, replicas, buffer);
+        draw_table(&CONTROLLER_SUMMARY, &rows, 0, controllers, buffer);
     }
     draw_page(screen, table, buffer);
     footer(screen).render(foot, buffer);
@@ -48,7 +48,7 @@ pub fn text(screen: &Screen, now: Instant) -> String {
     let columns = screen.answer.as_ref().map_or(&[][..], |answer| answer.page.columns);
     let width = widths(columns, &rows).iter().map(|width| width + GAP).sum::<u16>().max(120);
     let height = u16::try_from(rows.len()).unwrap_or(u16::MAX);
-    let height = height.saturating_add(FRAME_LINES + 1 + replicas_height(screen));
+    let height = height.saturating_add(FRAME_LINES + 1 + controllers_height(screen));
     let mut buffer = Buffer::empty(Rect::new(0, 0, width, height));
     draw(screen, now, buffer.area, &mut buffer);
     let line = |y| {
@@ -68,22 +68,22 @@ pub fn text(screen: &Screen, now: Instant) -> String {
 
 fn areas(screen: &Screen, area: Rect) -> [Rect; 5] {
     let line = Constraint::Length(1);
-    let replicas = Constraint::Length(replicas_height(screen));
-    Layout::vertical([line, line, replicas, Constraint::Fill(1), line]).areas(area)
+    let controllers = Constraint::Length(controllers_height(screen));
+    Layout::vertical([line, line, controllers, Constraint::Fill(1), line]).areas(area)
 }
 
-/// The height of the replica table and the blank line after it; zero on other tabs.
-fn replicas_height(screen: &Screen) -> u16 {
-    let replicas = screen.answer.as_ref().map_or(0, |answer| answer.cluster.replicas.len());
-    if screen.tab == Tab::Cluster && replicas > 0 {
-        u16::try_from(replicas + 2).unwrap_or(u16::MAX)
+/// The height of the controller table and the blank line after it; zero on other tabs.
+fn controllers_height(screen: &Screen) -> u16 {
+    let controllers = screen.answer.as_ref().map_or(0, |answer| answer.cluster.controllers.len());
+    if screen.tab == Tab::Cluster && controllers > 0 {
+        u16::try_from(controllers + 2).unwrap_or(u16::MAX)
     } else {
         0
     }
 }
 
-fn replica_rows(cluster: &ClusterView) -> Vec<Vec<String>> {
-    cluster.replicas.iter().map(|replica| replica.summary().into()).collect()
+fn controller_rows(cluster: &ClusterView) -> Vec<Vec<String>> {
+    cluster.controllers.iter().map(|controller| controller.summary().into()).collect()
 }
 
 fn head_line(screen: &Screen, now: Instant) -> Line<'static> {

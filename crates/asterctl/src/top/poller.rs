@@ -56,7 +56,7 @@ impl Poller {
     }
 
     /// # Errors
-    /// No replica answers.
+    /// No controller answers.
     pub async fn poll(&mut self, tab: Tab) -> Result<Answer> {
         if tab == Tab::Cluster {
             let Report { diagnosis, cluster, stale, .. } =

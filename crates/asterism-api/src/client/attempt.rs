@@ -1,4 +1,4 @@
-//! One attempt at one replica, and what follows from its failure.
+//! One attempt at one controller, and what follows from its failure.
 
 use std::{collections::BTreeMap, error::Error, time::Duration};
 
@@ -28,17 +28,17 @@ pub(super) struct Attempted {
 enum Reach {
     /// No connection: nothing was sent.
     NotSent,
-    /// The replica refuses this client's certificate, as all others would. The request was not processed.
+    /// The controller refuses this client's certificate, as all others would. The request was not processed.
     TurnedAway,
-    /// The request was sent, and the replica did not answer.
+    /// The request was sent, and the controller did not answer.
     NotAnswered,
-    /// The replica itself reported the failure.
+    /// The controller itself reported the failure.
     Answered,
 }
 
 /// What to do after a failed attempt.
 pub(super) enum Verdict {
-    /// Every replica would say the same, or asking again is not safe.
+    /// Every controller would say the same, or asking again is not safe.
     Final(Failure),
     /// Ask the leader at this address.
     Ask(String),
@@ -57,8 +57,8 @@ impl Attempted {
         Self { failure: Failure::local(Class::NotPermitted, text), reach }
     }
 
-    /// A replica reports a refused client certificate only after the first request (RFC 8446 §2). A TLS error
-    /// on a connection without any answer therefore means that nothing was processed.
+    /// A controller reports a refused client certificate only after the first request (RFC 8446 §2). A TLS
+    /// error on a connection without any answer therefore means that nothing was processed.
     fn from_status(status: &Status, was_answered: bool) -> Self {
         if let Some(problem) = certificate_problem(status).filter(|_| !was_answered) {
             return Self::of_certificates(problem);
@@ -67,8 +67,8 @@ impl Attempted {
         // The server refuses a request that is too large, or exceeds its limit of requests, before any
         // service sees it.
         let is_over_limit = matches!(status.code(), Code::OutOfRange | Code::ResourceExhausted);
-        let is_from_replica = is_over_limit || !failure.reason.is_empty();
-        let reach = if is_from_replica { Reach::Answered } else { Reach::NotAnswered };
+        let is_from_controller = is_over_limit || !failure.reason.is_empty();
+        let reach = if is_from_controller { Reach::Answered } else { Reach::NotAnswered };
         Self { failure, reach }
     }
 
@@ -85,15 +85,15 @@ impl Attempted {
         if self.may_have_happened() && retry == Retry::Unsafe {
             return Verdict::Final(Failure { class: Class::OutcomeUnknown, ..self.failure.clone() });
         }
-        let is_from_replica = self.reach == Reach::Answered;
+        let is_from_controller = self.reach == Reach::Answered;
         match (self.failure.class, &self.failure.leader) {
-            // The pool is unavailable, not the replica. Every replica would ask the same leader.
+            // The pool is unavailable, not the controller. Every controller would ask the same leader.
             (Class::Unavailable, _) if self.failure.is(Reason::LabelsUnknown) => {
                 Verdict::Final(self.failure.clone())
             }
             (Class::Unavailable, Some(leader)) => Verdict::Ask(leader.clone()),
             (Class::Unavailable, None) => Verdict::TryNext,
-            // The session has expired on all replicas.
+            // The session has expired on all controllers.
             (Class::OutcomeUnknown, _) if self.failure.is(Reason::UnknownSession) => {
                 Verdict::Final(self.failure.clone())
             }
@@ -101,11 +101,11 @@ impl Attempted {
             (Class::OutcomeUnknown, None) => Verdict::TryNext,
             // This node may be waiting to join a cluster whose members answer. It has not accepted the
             // change.
-            (Class::Refused, _) if is_from_replica && self.failure.is(Reason::NotInitialised) => {
+            (Class::Refused, _) if is_from_controller && self.failure.is(Reason::NotInitialised) => {
                 Verdict::TryNext
             }
-            // Another replica may have a valid certificate, but a replica's own answer is final.
-            (Class::NotPermitted, _) if !is_from_replica => Verdict::TryNext,
+            // Another controller may have a valid certificate, but a controller's own answer is final.
+            (Class::NotPermitted, _) if !is_from_controller => Verdict::TryNext,
             (Class::NotPermitted | Class::Refused | Class::NotFound | Class::Internal, _) => {
                 Verdict::Final(self.failure.clone())
             }
@@ -113,10 +113,10 @@ impl Attempted {
     }
 }
 
-/// A request that is still under way after its attempt's time, with its replica's address.
+/// A request that is still under way after its attempt's time, with its controller's address.
 pub(super) type Overdue = (String, Answering<AnyAnswer>);
 
-/// How long an attempt waits until the next replica is asked.
+/// How long an attempt waits until the next controller is asked.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Patience {
     pub connection: Duration,
@@ -148,8 +148,8 @@ impl Client {
         Err(Attempted { failure: Failure::local(Class::OutcomeUnknown, what), reach: Reach::NotAnswered })
     }
 
-    /// The first final answer to an overdue request. All replicas ask the same leader. If that one is slow,
-    /// the oldest request is answered first.
+    /// The first final answer to an overdue request. All controllers ask the same leader. If that one is
+    /// slow, the oldest request is answered first.
     pub(super) async fn late_answer(
         &self,
         overdue: UnboundedReceiver<Overdue>,
@@ -232,8 +232,8 @@ struct Known {
 
 impl History {
     /// A less informative failure does not replace a known one. A connection that is refused for its
-    /// certificate may also just break, if the TLS alert and the request cross. A replica that gave a reason
-    /// may not answer a retry with little time left.
+    /// certificate may also just break, if the TLS alert and the request cross. A controller that gave a
+    /// reason may not answer a retry with little time left.
     pub fn add(&mut self, address: String, attempted: Attempted) {
         self.may_have_happened |= attempted.may_have_happened();
         let Attempted { failure, reach } = attempted;
@@ -253,7 +253,7 @@ impl History {
         self.last.is_empty()
     }
 
-    /// Whether waiting won't help: this client's certificate is refused, or all replicas presented invalid
+    /// Whether waiting won't help: this client's certificate is refused, or all controllers presented invalid
     /// certificates.
     pub fn is_permanent(&self) -> bool {
         let is_known_as = |reach| self.last.values().any(|known| known.reach == reach);
@@ -267,7 +267,7 @@ impl History {
         failures.collect::<Vec<_>>().join("; ")
     }
 
-    /// The failure if all replicas that were asked report that there is no cluster.
+    /// The failure if all controllers that were asked report that there is no cluster.
     pub fn no_cluster(&self) -> Option<Failure> {
         let is_uninitialised = |known: &Known| known.failure.is(Reason::NotInitialised);
         let is_certain = !self.may_have_happened && self.last.values().all(is_uninitialised);
@@ -321,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_certificate_fails_without_waiting_for_other_replicas() {
+    fn a_refused_certificate_fails_without_waiting_for_other_controllers() {
         let mut history = History::default();
         history.add("a".into(), failed(Class::Unavailable, Reach::NotSent));
         history.add("b".into(), failed(Class::NotPermitted, Reach::NotSent));
@@ -332,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_replica_keeps_its_last_report() {
+    fn a_silent_controller_keeps_its_last_report() {
         let conclusion = |history: History| history.conclude(Retry::ReadOnly, Duration::from_secs(1)).message;
         let attempt =
             |text: &str, reach| Attempted { failure: Failure::local(Class::Unavailable, text), reach };

@@ -12,8 +12,8 @@ use crate::v1::{self, AdminClient};
 /// Extra time for calls that contact a pool's XAPI. The leader gives up earlier, and reports what it waited
 /// for.
 const POOL: Duration = Duration::from_secs(75);
-/// Extra time for calls that wait for other replicas.
-pub(super) const REPLICAS: Duration = Duration::from_secs(20);
+/// Extra time for calls that wait for other controllers.
+pub(super) const CONTROLLERS: Duration = Duration::from_secs(20);
 
 /// Whether a request may be repeated after an attempt without an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,7 +40,7 @@ pub trait Unary: Clone + Send + Sync {
         true
     }
 
-    /// Extra time that the server needs to wait for pools or other replicas.
+    /// Extra time that the server needs to wait for pools or other controllers.
     fn work(&self) -> Duration {
         Duration::ZERO
     }
@@ -126,7 +126,7 @@ unary! {
     ListAuditRequest => list_audit -> ListAuditResponse, |_| ReadOnly;
     VerifyRequest => verify -> Verification, |_| ReadOnly;
     WhatIfRequest => what_if -> Forecast, |_| ReadOnly;
-    SaveSnapshotRequest => save_snapshot -> SnapshotFile, |_| ReadOnly;
+    SaveBackupRequest => save_snapshot -> BackupFile, |_| ReadOnly;
 }
 
 unary! {
@@ -139,7 +139,7 @@ unary! {
 }
 
 unary! {
-    REPLICAS;
+    CONTROLLERS;
     ChangeMembersRequest => change_members -> ChangeMembersResponse, |_| Idempotent;
     FinalizeUpgradeRequest => finalize_upgrade -> FinalizeUpgradeResponse, |_| Idempotent;
     TestWebhookRequest => test_webhook -> WebhookTest, |_| ReadOnly;

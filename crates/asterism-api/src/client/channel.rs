@@ -9,7 +9,7 @@ use tokio::sync::OnceCell;
 use tonic::{Status, body::Body, codegen::http};
 use tower::{BoxError, Service, ServiceExt as _, util::BoxCloneSyncService};
 
-/// A connection to a replica, or a replica's service in the same process.
+/// A connection to a controller, or a controller's service in the same process.
 pub type Channel = BoxCloneSyncService<http::Request<Body>, http::Response<Body>, Status>;
 
 /// Makes a channel from a tonic channel or a gRPC service.
@@ -29,7 +29,7 @@ pub(super) struct Connections {
     pub channels: BTreeMap<String, Arc<OnceCell<Channel>>>,
     /// The addresses whose channels have carried an answer.
     pub answered: BTreeSet<String>,
-    /// The replica to ask first: it answered last, or was named as the leader.
+    /// The controller to ask first: it answered last, or was named as the leader.
     pub preferred: Option<String>,
     /// As a leader has last named them; empty unless the client follows them.
     pub members: Vec<String>,

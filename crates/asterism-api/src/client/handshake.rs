@@ -6,13 +6,13 @@ use std::{error::Error, io};
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct CertificateProblem {
     pub text: String,
-    /// The client's own certificate is at fault, so the other replicas would refuse it too.
+    /// The client's own certificate is at fault, so the other controllers would refuse it too.
     pub is_own: bool,
 }
 
 /// The rustls error text, its meaning, and whether it concerns this client's certificate. Alerts come from
-/// the replica; the others are this client's own verdict. HTTP/2 passes on the text of an error and drops its
-/// type.
+/// the controller; the others are this client's own verdict. HTTP/2 passes on the text of an error and drops
+/// its type.
 const KNOWN: [(&str, &str, bool); 13] = [
     (
         "alert: CertificateExpired",

@@ -1,7 +1,7 @@
-//! A client of the whole cluster rather than of one replica: it tries every endpoint, follows the leader's
+//! A client of the whole cluster rather than of one controller: it tries every endpoint, follows the leader's
 //! address, and keeps a request's identity over all attempts, so that a retry has one effect.
 //!
-//! Used by asterctl, and by a replica that passes a request on ([`Security::endpoint`]). Every wait has a
+//! Used by asterctl, and by a controller that passes a request on ([`Security::endpoint`]). Every wait has a
 //! deadline: an attempt's, and the call's.
 
 mod attempt;
@@ -31,7 +31,7 @@ use tonic::Request;
 pub use call::{Answering, Retry, ServerStreaming, Unary};
 pub use channel::{Channel, channel};
 pub use members::MemberStore;
-pub use restore::RestoreSnapshot;
+pub use restore::RestoreBackup;
 pub use security::Security;
 pub use stream::Follow;
 
@@ -43,12 +43,12 @@ use attempt::{History, Overdue, Patience, Verdict};
 use channel::Connections;
 use session::OpenedSession;
 
-/// The time until the next replica is asked too; a later answer still counts. It covers a few elections, so a
-/// follower that forwards to a frozen leader causes little delay. It doubles with each round.
+/// The time until the next controller is asked too; a later answer still counts. It covers a few elections,
+/// so a follower that forwards to a frozen leader causes little delay. It doubles with each round.
 pub const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(1500);
-/// The deadline for a connection and its TLS handshake in the first round. A frozen replica accepts
+/// The deadline for a connection and its TLS handshake in the first round. A frozen controller accepts
 /// connections and never answers, which would delay every command. The deadline doubles with each round, for
-/// distant replicas.
+/// distant controllers.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 /// The same if no endpoint is nearby: two round trips around the earth.
 const DISTANT_CONNECT_TIMEOUT: Duration = Duration::from_millis(900);
@@ -69,7 +69,8 @@ type AnyAnswer = Box<dyn Any + Send>;
 /// Sends a request that has this much time left.
 type Sender<'a> = &'a (dyn Fn(AdminClient<Channel>, Duration) -> Answering<AnyAnswer> + Sync);
 
-/// The generated client over a channel (see [`Security::endpoint`]), as all callers of a replica set it up.
+/// The generated client over a channel (see [`Security::endpoint`]), as all callers of a controller set it
+/// up.
 pub fn admin(channel: Channel) -> AdminClient<Channel> {
     AdminClient::new(channel).max_decoding_message_size(MAX_ANSWER)
 }
@@ -77,7 +78,7 @@ pub fn admin(channel: Channel) -> AdminClient<Channel> {
 /// The endpoints, certificates and timeouts of a client.
 #[derive(Debug, Clone)]
 pub struct ClientConfig {
-    /// `host:port` of replicas; any of the cluster will do, and never empty.
+    /// `host:port` of controllers; any of the cluster will do, and never empty.
     pub endpoints: Vec<String>,
     pub security: Security,
     /// The limit for one call with all its attempts.
@@ -129,7 +130,7 @@ impl Client {
         Ok(Self::unconnected(config, None))
     }
 
-    /// A client of the replica in this process, which forwards calls to the leader itself.
+    /// A client of the controller in this process, which forwards calls to the leader itself.
     pub fn local(service: Channel, timeout: Duration) -> Self {
         let endpoints = vec!["this controller".to_owned()];
         let config =
@@ -146,13 +147,13 @@ impl Client {
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Calls `notify` once for each call that no replica has completed within a second.
+    /// Calls `notify` once for each call that no controller has completed within a second.
     #[must_use]
     pub fn on_delay(self, notify: fn(&str)) -> Self {
         Self { on_delay: Some(notify), ..self }
     }
 
-    /// Tries the replicas until one answers or refuses, or the call's deadline passes.
+    /// Tries the controllers until one answers or refuses, or the call's deadline passes.
     ///
     /// # Errors
     /// The refusal; or, when the deadline passed, the result of the last attempt at each endpoint:
@@ -160,7 +161,7 @@ impl Client {
     pub async fn call<R: Unary>(&mut self, request: R) -> Result<R::Answer, Failure> {
         self.try_all(request.retry(), request.work(), move |admin, time_left| {
             let mut request = Request::new(request.clone());
-            // The replica gives up when the client does.
+            // The controller gives up when the client does.
             request.set_timeout(time_left);
             R::send(admin, request)
         })
@@ -177,7 +178,8 @@ impl Client {
         async move { client.call(request).await }
     }
 
-    /// The status from a replica that belongs to a cluster, if any does. An emptied replica knows of none.
+    /// The status from a controller that belongs to a cluster, if any does. An emptied controller knows of
+    /// none.
     ///
     /// # Errors
     /// As [`Client::call`].
@@ -185,7 +187,7 @@ impl Client {
         self.status_with(None).await
     }
 
-    /// The same with a diagnosis. That is absent only if no replica offers one.
+    /// The same with a diagnosis. That is absent only if no controller offers one.
     ///
     /// # Errors
     /// As [`Client::call`].
@@ -205,7 +207,7 @@ impl Client {
         Ok(status)
     }
 
-    /// Opens a stream that survives failures of single replicas; see [`Follow`].
+    /// Opens a stream that survives failures of single controllers; see [`Follow`].
     ///
     /// # Errors
     /// As [`Client::call`].

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::{net::TcpStream, time::timeout};
 
-/// The kernel completes a TCP handshake, so a busy replica is found in this time too.
+/// The kernel completes a TCP handshake, so a busy controller is found in this time too.
 const NEAR: Duration = Duration::from_millis(10);
 
 /// The first endpoint that accepts a connection at once; `None` also if there is no choice.

@@ -1,4 +1,4 @@
-//! The one request that is sent as a stream: a snapshot to restore.
+//! The one request that is sent as a stream: a backup to restore.
 
 use std::{sync::Arc, time::Duration};
 
@@ -6,25 +6,25 @@ use tonic::Request;
 
 use super::{
     Answering, Channel,
-    call::{REPLICAS, Retry, Unary},
+    call::{CONTROLLERS, Retry, Unary},
 };
 use crate::v1::{self, AdminClient};
 
 /// How much of a file goes in one message.
 const PIECE: usize = 256 << 10;
 
-/// A snapshot file to restore.
+/// A backup file to restore.
 #[derive(Clone, Debug)]
-pub struct RestoreSnapshot(pub Arc<[u8]>);
+pub struct RestoreBackup(pub Arc<[u8]>);
 
-impl RestoreSnapshot {
-    /// Splits the snapshot into messages.
-    pub fn pieces(&self) -> Vec<v1::SnapshotPiece> {
-        self.0.chunks(PIECE).map(|content| v1::SnapshotPiece { content: content.to_vec() }).collect()
+impl RestoreBackup {
+    /// Splits the backup into messages.
+    pub fn pieces(&self) -> Vec<v1::BackupPiece> {
+        self.0.chunks(PIECE).map(|content| v1::BackupPiece { content: content.to_vec() }).collect()
     }
 }
 
-impl Unary for RestoreSnapshot {
+impl Unary for RestoreBackup {
     type Answer = v1::Receipt;
 
     /// A repeated request starts another timeline with the same state.
@@ -33,7 +33,7 @@ impl Unary for RestoreSnapshot {
     }
 
     fn work(&self) -> Duration {
-        REPLICAS
+        CONTROLLERS
     }
 
     fn send(mut admin: AdminClient<Channel>, request: Request<Self>) -> Answering<Self::Answer> {

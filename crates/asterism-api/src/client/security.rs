@@ -1,4 +1,4 @@
-//! How a channel to a replica is made: mutual TLS, or in clear for tests.
+//! How a channel to a controller is made: mutual TLS, or in clear for tests.
 
 use std::{error::Error, fmt, time::Duration};
 
@@ -11,16 +11,17 @@ use crate::{Class, Failure, SERVER_NAME};
 /// for a machine that was reset during a handshake.
 const CONNECT: Duration = Duration::from_secs(3);
 /// HTTP/2 drops a peer that is silent for twice this time, and TCP does so before HTTP/2 has started. An idle
-/// event stream must detect a lost replica, and the next call must not go to a machine that was reset.
+/// event stream must detect a lost controller, and the next call must not go to a machine that was reset.
 const KEEP_ALIVE: Duration = Duration::from_secs(5);
 const TCP_PROBES: u32 = 1;
 
 /// A client's certificate and trusted CA.
 #[derive(Clone)]
 pub enum Security {
-    /// The replica must show a certificate of this authority with [`SERVER_NAME`], the client shows its own.
+    /// The controller must show a certificate of this authority with [`SERVER_NAME`], the client shows its
+    /// own.
     MutualTls { ca_pem: Vec<u8>, cert_pem: Vec<u8>, key_pem: Vec<u8> },
-    /// For tests of clients; no replica listens in clear.
+    /// For tests of clients; no controller listens in clear.
     Plaintext,
 }
 

@@ -1,11 +1,11 @@
-//! A stream that outlives the replica that serves it.
+//! A stream that outlives the controller that serves it.
 
 use tonic::Streaming;
 
 use super::{Client, ServerStreaming};
 use crate::{Class, Failure};
 
-/// The answers to one request. A broken stream resumes at another replica.
+/// The answers to one request. A broken stream resumes at another controller.
 pub struct Follow<'a, R: ServerStreaming> {
     client: &'a mut Client,
     request: R,
@@ -22,7 +22,7 @@ impl<'a, R: ServerStreaming> Follow<'a, R> {
     /// The next answer; `None` after the last one. The caller must set a deadline if it needs one.
     ///
     /// # Errors
-    /// A replica refused the request, or no replica resumed the stream within the client's time-out.
+    /// A controller refused the request, or no controller resumed the stream within the client's time-out.
     pub async fn next(&mut self) -> Result<Option<R::Item>, Failure> {
         loop {
             match self.stream.message().await {
@@ -43,7 +43,7 @@ impl<'a, R: ServerStreaming> Follow<'a, R> {
                     }
                 }
             }
-            // A replica that ends every stream at once must not be asked in a tight loop.
+            // A controller that ends every stream at once must not be asked in a tight loop.
             tokio::time::sleep(super::PAUSE_MIN).await;
             self.stream = self.client.open_stream(&self.request).await?;
         }

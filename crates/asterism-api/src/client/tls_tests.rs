@@ -1,4 +1,4 @@
-//! Certificate problems are reported as such, at once, with the replica's address.
+//! Certificate problems are reported as such, at once, with the controller's address.
 
 use asterism_pki::{Keys, Subject};
 use tonic::{
@@ -55,14 +55,14 @@ async fn call(server: ServerTlsConfig, security: Security) -> (String, Failure) 
 }
 
 #[tokio::test]
-async fn a_replica_of_another_authority_is_not_trusted() {
+async fn a_controller_of_another_authority_is_not_trusted() {
     let (ours, theirs) = (Authority::new(), Authority::new());
     let (address, failure) = call(theirs.server(SERVER_NAME), security(&ours, &theirs)).await;
     assert!(failure.class == Class::NotPermitted && failure.message.contains(&address), "{failure}");
 }
 
 #[tokio::test]
-async fn a_certificate_for_another_name_is_no_replicas() {
+async fn a_certificate_for_another_name_is_no_controllers() {
     let authority = Authority::new();
     let (_, failure) = call(authority.server("elsewhere.example"), security(&authority, &authority)).await;
     assert_eq!(failure.class, Class::NotPermitted, "{failure}");
@@ -77,7 +77,7 @@ async fn a_client_of_another_ca_gets_an_explanation() {
 
 /// Simulates a machine that hangs and is reset: the connection is never closed.
 #[tokio::test]
-async fn a_channel_reaches_a_replica_that_left_a_handshake_unanswered() {
+async fn a_channel_reaches_a_controller_that_left_a_handshake_unanswered() {
     let authority = Authority::new();
     let hung = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = hung.local_addr().unwrap();

@@ -17,10 +17,13 @@ pub trait Mirror {
 
 macro_rules! mirror {
     ($name:ident { $($variant:ident),* }) => {
+        mirror!($name { $($variant = $variant),* });
+    };
+    ($name:ident { $($variant:ident = $wire:ident),* }) => {
         impl From<$name> for v1::$name {
             fn from(value: $name) -> Self {
                 match value {
-                    $($name::$variant => Self::$variant,)*
+                    $($name::$variant => Self::$wire,)*
                 }
             }
         }
@@ -31,7 +34,7 @@ macro_rules! mirror {
             fn to_model(self) -> Option<$name> {
                 match self {
                     Self::Unspecified => None,
-                    $(Self::$variant => Some($name::$variant),)*
+                    $(Self::$wire => Some($name::$variant),)*
                 }
             }
         }
@@ -48,6 +51,7 @@ mirror!(Mode { Active, ReadOnly });
 mirror!(Rank { Root, RootStandby, NextRoot, NextRootStandby, StarCenter, Standby, Leaf });
 mirror!(Resilience { Single, Dual });
 mirror!(Shape { Stars, Mesh });
-mirror!(Standing { Enabled, Disabled, Leaving });
+// JSON shows the word of the message, and the manual gives `disabled`.
+mirror!(Standing { Enabled = Enabled, Drained = Disabled, Leaving = Leaving });
 mirror!(TunnelMode { Own, Shared });
 mirror!(Uplinks { Several, One });

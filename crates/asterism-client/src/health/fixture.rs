@@ -1,15 +1,15 @@
 //! A healthy cluster for tests.
 
-use asterism_api::v1::{self, replica};
+use asterism_api::v1::{self, controller};
 
 use super::Networks;
 
 pub const NOW_MS: u64 = 1_772_000_000_000;
 pub const DAY_MS: u64 = 86_400_000;
 
-/// Three healthy replicas.
+/// Three healthy controllers.
 pub fn cluster() -> v1::ClusterStatus {
-    let replica = |node: u64| v1::Replica {
+    let controller = |node: u64| v1::Controller {
         node,
         address: format!("10.0.0.{node}:7400"),
         is_voter: true,
@@ -17,7 +17,7 @@ pub fn cluster() -> v1::ClusterStatus {
         refused: String::new(),
         clock_ahead_ms: Some(3),
         round_trip_ms: Some(2),
-        status: Some(replica::Status::Reachable(v1::ReplicaStatus {
+        status: Some(controller::Status::Reachable(v1::ControllerStatus {
             role: if node == 1 { v1::Role::Leader.into() } else { v1::Role::Follower.into() },
             term: 7,
             leader: Some(1),
@@ -35,7 +35,7 @@ pub fn cluster() -> v1::ClusterStatus {
         name: Some("prod".into()),
         node: 1,
         leader: Some(1),
-        replicas: [1, 2, 3].map(replica).into(),
+        controllers: [1, 2, 3].map(controller).into(),
         ..Default::default()
     }
 }

@@ -1,4 +1,4 @@
-//! Describes the acknowledged changes that the cluster has lost, and that hosts or refused replicas have.
+//! Describes the acknowledged changes that the cluster has lost, and that hosts or refused controllers have.
 
 use asterism_api::v1;
 
@@ -6,14 +6,15 @@ use crate::view::{cluster::ClusterView, time};
 
 /// The lost changes that the leader reports.
 pub fn all(cluster: &v1::ClusterStatus) -> impl Iterator<Item = &v1::LostChanges> {
-    let statuses = cluster.replicas.iter().filter_map(v1::Replica::reachable);
+    let statuses = cluster.controllers.iter().filter_map(v1::Controller::reachable);
     statuses.flat_map(|status| status.lost_changes.iter().chain(&status.other_history))
 }
 
 /// Why changes may be lost although none are reported.
 pub fn unknown(cluster: &v1::ClusterStatus) -> Option<String> {
-    let leader = cluster.replicas.iter().find(|replica| Some(replica.node) == cluster.leader);
-    let leader = leader.and_then(v1::Replica::reachable).filter(|status| status.role() == v1::Role::Leader);
+    let leader = cluster.controllers.iter().find(|controller| Some(controller.node) == cluster.leader);
+    let leader =
+        leader.and_then(v1::Controller::reachable).filter(|status| status.role() == v1::Role::Leader);
     let why = match leader.filter(|_| ClusterView::has_quorum(cluster) == Some(true)) {
         Some(leader) => Some(leader.loss_unknown.as_str()).filter(|why| !why.is_empty())?,
         None => "no controller leads a majority",
@@ -32,10 +33,10 @@ pub fn describe(lost: &v1::LostChanges) -> String {
     }
     let newest = format!("changes up to {} (revision {})", time(lost.newest_at_ms), lost.newest_revision);
     let kept = format!("{} (revision {})", time(lost.kept_at_ms), lost.kept_revision);
-    let hosts = match (lost.hosts.as_slice(), lost.replicas.as_slice()) {
-        ([], replicas) => {
-            let names = replicas.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
-            let have = if replicas.len() == 1 {
+    let hosts = match (lost.hosts.as_slice(), lost.controllers.as_slice()) {
+        ([], controllers) => {
+            let names = controllers.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
+            let have = if controllers.len() == 1 {
                 format!("controller {names} has")
             } else {
                 format!("controllers {names} have")

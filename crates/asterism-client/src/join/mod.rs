@@ -1,7 +1,7 @@
 //! Issues join tokens, and exchanges one for its files (ADR 43).
 //!
 //! The holder has no certificate yet, so the exchange is not gRPC. It sends the token's proof and a random id
-//! of its attempt. The replica sends one [`Answer`] in JSON, and closes the connection.
+//! of its attempt. The controller sends one [`Answer`] in JSON, and closes the connection.
 
 mod input;
 mod payload;
@@ -63,7 +63,7 @@ pub async fn issue(
     Ok(format!("{command} {}", token.expose()))
 }
 
-/// Uses the token up. Blocks, and tries the replicas until the timeout.
+/// Uses the token up. Blocks, and tries the controllers until the timeout.
 pub fn redeem(token: &Token, timeout: Duration) -> Result<Payload> {
     let (request, start) = ([token.proof(), token::random()?].concat(), Instant::now());
     let (mut leader, mut problems) = (None, BTreeMap::new());

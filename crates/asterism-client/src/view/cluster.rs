@@ -1,4 +1,4 @@
-//! The views of the cluster and its replicas.
+//! The views of the cluster and its controllers.
 
 use asterism_api::v1;
 use asterism_model::problem::hung_disks;
@@ -11,16 +11,17 @@ use crate::output::table::{NONE, pairs, table};
 generated!("cluster");
 
 #[derive(Debug, Serialize, JsonSchema)]
-pub struct ReplicaView {
+#[schemars(rename = "ReplicaView")]
+pub struct ControllerView {
     pub node: u64,
     pub address: String,
     pub is_voter: bool,
     pub is_drained: bool,
-    /// Null if the replica is unreachable.
+    /// Null if the controller is unreachable.
     pub status: Option<ReplicaStatusView>,
-    /// Why the replica is unreachable.
+    /// Why the controller is unreachable.
     pub error: Option<String>,
-    /// Why the other replicas refuse this one, which may still be reachable.
+    /// Why the other controllers refuse this one, which may still be reachable.
     pub refused: Option<String>,
     /// Its `data_dir`, while the disk there hangs.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -30,15 +31,15 @@ pub struct ReplicaView {
 }
 
 /// The number of voters that take part, and the number of all voters.
-fn voters(replicas: &[ReplicaView]) -> (usize, usize) {
-    let voters = || replicas.iter().filter(|replica| replica.is_voter);
+fn voters(controllers: &[ControllerView]) -> (usize, usize) {
+    let voters = || controllers.iter().filter(|controller| controller.is_voter);
     (voters().filter(|voter| voter.takes_part).count(), voters().count())
 }
 
 impl ClusterView {
     /// `None` if the cluster is not initialised.
     pub fn has_quorum(status: &v1::ClusterStatus) -> Option<bool> {
-        let (answering, voters) = voters(&Vec::from_iter(status.replicas.iter().cloned().map(Into::into)));
+        let (answering, voters) = voters(&Vec::from_iter(status.controllers.iter().cloned().map(Into::into)));
         status.cluster_id.is_some().then_some(answering > voters / 2)
     }
 
@@ -48,9 +49,9 @@ impl ClusterView {
 
     /// `2 of 3 voters answer`
     pub fn voters_text(&self) -> String {
-        let (answering, voters) = voters(&self.replicas);
-        let hung = self.replicas.iter().filter(|it| it.is_voter && it.hung_disk.is_some());
-        match hung_disks(hung.map(|replica| replica.node)) {
+        let (answering, voters) = voters(&self.controllers);
+        let hung = self.controllers.iter().filter(|it| it.is_voter && it.hung_disk.is_some());
+        match hung_disks(hung.map(|controller| controller.node)) {
             None => format!("{answering} of {voters} voters answer"),
             Some(disks) => format!("{answering} of {voters} voters work ({disks})"),
         }
@@ -65,24 +66,24 @@ impl ClusterView {
     }
 }
 
-impl From<v1::Replica> for ReplicaView {
-    fn from(replica: v1::Replica) -> Self {
-        let (takes_part, hung_disk) = (replica.takes_part(), replica.hung_disk().map(str::to_owned));
-        let (status, error) = match replica.status {
-            Some(v1::replica::Status::Reachable(status)) => (Some(ReplicaStatusView::from(status)), None),
-            Some(v1::replica::Status::Unreachable(error)) => (None, Some(error)),
+impl From<v1::Controller> for ControllerView {
+    fn from(controller: v1::Controller) -> Self {
+        let (takes_part, hung_disk) = (controller.takes_part(), controller.hung_disk().map(str::to_owned));
+        let (status, error) = match controller.status {
+            Some(v1::controller::Status::Reachable(status)) => (Some(ReplicaStatusView::from(status)), None),
+            Some(v1::controller::Status::Unreachable(error)) => (None, Some(error)),
             None => (None, Some("not asked".to_owned())),
         };
-        let v1::Replica { node, address, is_voter, is_drained, refused, .. } = replica;
+        let v1::Controller { node, address, is_voter, is_drained, refused, .. } = controller;
         let refused = (!refused.is_empty()).then_some(refused);
         Self { node, address, is_voter, is_drained, status, error, refused, hung_disk, takes_part }
     }
 }
 
-/// The columns of the short replica table.
-pub const REPLICA_SUMMARY: [&str; 5] = ["CONTROLLER", "ROLE", "APPLIED", "LAG", "ADDRESS"];
+/// The columns of the short controller table.
+pub const CONTROLLER_SUMMARY: [&str; 5] = ["CONTROLLER", "ROLE", "APPLIED", "LAG", "ADDRESS"];
 
-impl ReplicaView {
+impl ControllerView {
     /// Its row under [`REPLICA_SUMMARY`].
     pub fn summary(&self) -> [String; 5] {
         let node = self.node.to_string();
@@ -127,9 +128,9 @@ impl ReplicaView {
 }
 
 impl ClusterView {
-    /// Each pair of replicas that answer, once.
+    /// Each pair of controllers that answer, once.
     fn round_trips_text(&self) -> Option<String> {
-        let answering = || self.replicas.iter().filter_map(|it| Some((it.node, it.status.as_ref()?)));
+        let answering = || self.controllers.iter().filter_map(|it| Some((it.node, it.status.as_ref()?)));
         let mut found = Vec::new();
         for (a, left) in answering() {
             for (b, right) in answering().filter(|(b, _)| a < *b) {
@@ -141,11 +142,11 @@ impl ClusterView {
         (!found.is_empty()).then(|| format!("round trips: {}\n", found.join(", ")))
     }
 
-    /// Pairs of replicas whose states differ at the same log index, which means a bug or a broken disk.
+    /// Pairs of controllers whose states differ at the same log index, which means a bug or a broken disk.
     pub fn diverged(&self) -> Vec<String> {
         let mut found = Vec::new();
-        for (position, a) in self.replicas.iter().enumerate() {
-            for b in &self.replicas[position + 1..] {
+        for (position, a) in self.controllers.iter().enumerate() {
+            for b in &self.controllers[position + 1..] {
                 let (Some(left), Some(right)) = (&a.status, &b.status) else { continue };
                 if left.applied_index == right.applied_index && left.digest != right.digest {
                     found.push(format!(
@@ -159,7 +160,7 @@ impl ClusterView {
     }
 }
 
-const REPLICA_COLUMNS: [&str; 13] = [
+const CONTROLLER_COLUMNS: [&str; 13] = [
     "CONTROLLER",
     "ADDRESS",
     "ROLE",
@@ -195,21 +196,24 @@ impl View for ClusterView {
         if self.settings.as_ref().is_some_and(|settings| settings.mode == "read_only") {
             head.push_str("Read-only mode: the leader changes nothing (`asterctl settings`).\n");
         }
-        let rows: Vec<Vec<String>> = self.replicas.iter().map(ReplicaView::cells).collect();
-        let mut text = format!("{head}\n{}", table(&REPLICA_COLUMNS, &rows));
+        let rows: Vec<Vec<String>> = self.controllers.iter().map(ControllerView::cells).collect();
+        let mut text = format!("{head}\n{}", table(&CONTROLLER_COLUMNS, &rows));
         text.extend(self.round_trips_text());
-        for replica in &self.replicas {
-            if let Some(error) = &replica.error {
-                text.push_str(&format!("controller {}: {error}\n", replica.node));
+        for controller in &self.controllers {
+            if let Some(error) = &controller.error {
+                text.push_str(&format!("controller {}: {error}\n", controller.node));
             }
-            if let Some(refused) = &replica.refused {
-                text.push_str(&format!("controller {} is refused by the others: {refused}\n", replica.node));
+            if let Some(refused) = &controller.refused {
+                text.push_str(&format!(
+                    "controller {} is refused by the others: {refused}\n",
+                    controller.node
+                ));
             }
-            if let Some(dir) = &replica.hung_disk {
-                text.push_str(&format!("controller {}: its disk hangs ({dir})\n", replica.node));
+            if let Some(dir) = &controller.hung_disk {
+                text.push_str(&format!("controller {}: its disk hangs ({dir})\n", controller.node));
             }
-            for alarm in replica.status.iter().flat_map(|status| &status.certificate_alarms) {
-                text.push_str(&format!("controller {}: {alarm}\n", replica.node));
+            for alarm in controller.status.iter().flat_map(|status| &status.certificate_alarms) {
+                text.push_str(&format!("controller {}: {alarm}\n", controller.node));
             }
         }
         for invited in &self.invited {

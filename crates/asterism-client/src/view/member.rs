@@ -20,7 +20,7 @@ pub struct MemberView {
     /// `leader`, `follower`, ..., `unreachable`; `joining` for an invited node.
     pub state: String,
     pub is_drained: bool,
-    /// Entries behind the leader, as the answering replica knows.
+    /// Entries behind the leader, as the answering controller knows.
     pub lag: Option<u64>,
     /// The node that is removed when this one becomes a voter.
     pub replaces: Option<u64>,
@@ -32,12 +32,12 @@ pub struct MemberView {
 pub fn members(status: v1::ClusterStatus) -> Vec<MemberView> {
     let waiting_for = (!status.waiting_for.is_empty()).then_some(status.waiting_for);
     let invited = status.invited;
-    let is_member = |node: u64| status.replicas.iter().any(|replica| replica.node == node);
+    let is_member = |node: u64| status.controllers.iter().any(|controller| controller.node == node);
     let to_be: Vec<MemberView> =
         invited.iter().filter(|invited| !is_member(invited.node)).map(MemberView::invited).collect();
-    let members = status.replicas.iter().map(|replica| {
-        let mut view = MemberView::member(replica);
-        if let Some(invited) = invited.iter().find(|invited| invited.node == replica.node) {
+    let members = status.controllers.iter().map(|controller| {
+        let mut view = MemberView::member(controller);
+        if let Some(invited) = invited.iter().find(|invited| invited.node == controller.node) {
             view.replaces = invited.replaces;
             view.note = Some(waits_for(invited));
         }
@@ -68,24 +68,24 @@ impl MemberView {
         }
     }
 
-    fn member(replica: &v1::Replica) -> Self {
-        let (state, lag, note) = match &replica.status {
-            Some(v1::replica::Status::Reachable(status)) => (
+    fn member(controller: &v1::Controller) -> Self {
+        let (state, lag, note) = match &controller.status {
+            Some(v1::controller::Status::Reachable(status)) => (
                 word!(Role, "ROLE_", status.role),
                 status.lag,
                 status.hung_disk().map(|_| "its disk hangs".to_owned()),
             ),
-            Some(v1::replica::Status::Unreachable(why)) => {
+            Some(v1::controller::Status::Unreachable(why)) => {
                 ("unreachable".to_owned(), None, Some(why.clone()))
             }
             None => ("unknown".to_owned(), None, None),
         };
         Self {
-            node: replica.node,
-            address: replica.address.clone(),
-            kind: if replica.is_voter { "voter" } else { "learner" },
+            node: controller.node,
+            address: controller.address.clone(),
+            kind: if controller.is_voter { "voter" } else { "learner" },
             state,
-            is_drained: replica.is_drained,
+            is_drained: controller.is_drained,
             lag,
             replaces: None,
             note,
@@ -149,11 +149,11 @@ impl LeaderView {
     /// `None`: no leader is known.
     pub fn of(status: &v1::ClusterStatus) -> Option<Self> {
         let leader = status.leader?;
-        let replica = status.replicas.iter().find(|replica| replica.node == leader);
-        let known = replica.and_then(v1::Replica::reachable);
+        let controller = status.controllers.iter().find(|controller| controller.node == leader);
+        let known = controller.and_then(v1::Controller::reachable);
         Some(Self {
             node: leader,
-            address: replica.map(|replica| replica.address.clone()).unwrap_or_default(),
+            address: controller.map(|controller| controller.address.clone()).unwrap_or_default(),
             term: known.map(|status| status.term),
             epoch: known.map(|status| status.epoch),
         })

@@ -13,6 +13,7 @@ macro_rules! generated {
 pub mod adoption;
 pub mod alarm;
 pub mod audit;
+pub mod backup;
 pub mod certificate;
 pub mod cluster;
 pub mod config_changes;
@@ -36,7 +37,6 @@ pub mod secrets;
 pub mod settings;
 pub mod shape;
 pub mod sharing;
-pub mod snapshot;
 pub mod subnet;
 #[cfg(test)]
 mod tests;

@@ -24,7 +24,7 @@ generated!("network");
 pub struct AttachmentView {
     pub transport: String,
     pub preferred_host: Option<String>,
-    /// The bridge to which VMs are attached in this pool; omitted if the replica does not report it.
+    /// The bridge to which VMs are attached in this pool; omitted if the controller does not report it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bridge: Option<String>,
     /// The uuid of the network in an XCP-ng pool; omitted while the leader does not know it.

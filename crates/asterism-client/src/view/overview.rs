@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::{
     View,
-    cluster::{ClusterView, REPLICA_SUMMARY},
+    cluster::{CONTROLLER_SUMMARY, ClusterView},
     diagnosis::symptoms,
     host::HostView,
     network::NetworkView,
@@ -85,9 +85,9 @@ impl OverviewView {
         format!("{}: {answer} answer, {reached} match their target", self.hosts.len())
     }
 
-    fn replicas_table(&self) -> String {
-        let rows = self.cluster.replicas.iter().map(|replica| replica.summary().into()).collect();
-        cut(&REPLICA_SUMMARY, rows)
+    fn controllers_table(&self) -> String {
+        let rows = self.cluster.controllers.iter().map(|controller| controller.summary().into()).collect();
+        cut(&CONTROLLER_SUMMARY, rows)
     }
 
     fn networks_table(&self) -> String {
@@ -130,7 +130,7 @@ impl View for OverviewView {
     const KIND: &'static str = "Status";
 
     fn text(&self) -> String {
-        let mut text = format!("{}\n{}", self.head(), self.replicas_table());
+        let mut text = format!("{}\n{}", self.head(), self.controllers_table());
         if !self.networks.is_empty() {
             text.push_str(&format!("\n{}", self.networks_table()));
         }

@@ -24,9 +24,9 @@ pub struct KeyView {
     pub is_current: bool,
     /// The number of secrets encrypted with this key.
     pub secrets: u32,
-    /// The replicas that have the key.
+    /// The controllers that have the key.
     pub nodes: Vec<u64>,
-    /// The replicas that lack the key or are unreachable.
+    /// The controllers that lack the key or are unreachable.
     pub missing_on: Vec<u64>,
 }
 
@@ -34,7 +34,7 @@ impl From<v1::ClusterStatus> for SecretsView {
     fn from(status: v1::ClusterStatus) -> Self {
         let v1::Secrets { key_id, sealed } = status.secrets.unwrap_or_default();
         let known = status
-            .replicas
+            .controllers
             .iter()
             .map(|it| (it.node, it.reachable().map_or(&[][..], |own| &own.secrets_keys)));
         let known: BTreeMap<u64, &[String]> = known.collect();

@@ -14,48 +14,50 @@ generated!("upgrade");
 pub struct UpgradeView {
     /// The cluster's level. Features of higher levels are disabled.
     pub feature_level: u32,
-    pub replicas: Vec<VersionView>,
+    #[serde(rename = "replicas")]
+    pub controllers: Vec<VersionView>,
     /// The features that `asterctl upgrade finalize` would enable, as far as this asterctl knows.
     pub opens: Vec<&'static str>,
-    /// The replicas that must first be upgraded or become reachable.
+    /// The controllers that must first be upgraded or become reachable.
     pub waits_for: Vec<String>,
 }
 
-/// The version of a replica.
+/// The version of a controller.
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct VersionView {
     pub node: u64,
     pub address: String,
-    /// Null if the replica is unreachable.
+    /// Null if the controller is unreachable.
     pub version: Option<String>,
-    /// The highest level that the replica supports; null if it is unreachable.
+    /// The highest level that the controller supports; null if it is unreachable.
     pub feature_level: Option<u32>,
 }
 
 impl From<v1::ClusterStatus> for UpgradeView {
     fn from(status: v1::ClusterStatus) -> Self {
-        let replicas: Vec<VersionView> = status.replicas.iter().map(VersionView::of).collect();
+        let controllers: Vec<VersionView> = status.controllers.iter().map(VersionView::of).collect();
         let feature_level = status.feature_level;
-        let known = replicas.iter().filter_map(|replica| replica.feature_level);
+        let known = controllers.iter().filter_map(|controller| controller.feature_level);
         let newest = known.max().unwrap_or_default().max(FeatureLevel::HIGHEST.number());
         let opened = FEATURES.iter().filter(|feature| feature.level.number() > feature_level);
         let waits_for = if newest > feature_level {
-            let hung = status.replicas.iter().filter(|replica| replica.hung_disk().is_some());
-            let hung = hung.map(|replica| format!("the disk of controller {}, which hangs", replica.node));
-            replicas.iter().filter_map(|replica| replica.lacks(newest)).chain(hung).collect()
+            let hung = status.controllers.iter().filter(|controller| controller.hung_disk().is_some());
+            let hung =
+                hung.map(|controller| format!("the disk of controller {}, which hangs", controller.node));
+            controllers.iter().filter_map(|controller| controller.lacks(newest)).chain(hung).collect()
         } else {
             Vec::new()
         };
-        Self { feature_level, opens: opened.map(|feature| feature.name).collect(), waits_for, replicas }
+        Self { feature_level, opens: opened.map(|feature| feature.name).collect(), waits_for, controllers }
     }
 }
 
 impl VersionView {
-    fn of(replica: &v1::Replica) -> Self {
-        let status = replica.reachable();
+    fn of(controller: &v1::Controller) -> Self {
+        let status = controller.reachable();
         Self {
-            node: replica.node,
-            address: replica.address.clone(),
+            node: controller.node,
+            address: controller.address.clone(),
             version: status.map(|status| status.version.clone()),
             feature_level: status.map(|status| status.feature_level),
         }
@@ -76,10 +78,10 @@ impl View for UpgradeView {
     const KIND: &'static str = "Upgrade";
 
     fn text(&self) -> String {
-        let rows = self.replicas.iter().map(|replica| {
-            let known = replica.feature_level.map_or_else(|| NONE.to_owned(), |level| level.to_string());
-            let version = replica.version.clone().unwrap_or_else(|| "unreachable".to_owned());
-            vec![replica.node.to_string(), replica.address.clone(), version, known]
+        let rows = self.controllers.iter().map(|controller| {
+            let known = controller.feature_level.map_or_else(|| NONE.to_owned(), |level| level.to_string());
+            let version = controller.version.clone().unwrap_or_else(|| "unreachable".to_owned());
+            vec![controller.node.to_string(), controller.address.clone(), version, known]
         });
         let rows: Vec<Vec<String>> = rows.collect();
         let mut text = pairs(&[("feature level", self.feature_level.to_string())]);

@@ -27,7 +27,7 @@ pub fn of_operation(operation: &Operation) -> v1::Goal {
         Operation::RemovePool { .. } | Operation::RemoveHost { .. } | Operation::DeleteNetwork { .. } => {
             of_changed(REMOVED)
         }
-        Operation::DisableHost { .. } => of_changed(Some(DRAINED)),
+        Operation::DrainHost { .. } => of_changed(Some(DRAINED)),
         Operation::UpdateNetwork { change, .. } => {
             let shape = change.shape.map(|shape| v1::Shape::from(ShapeConfig::from(shape)));
             v1::Goal {

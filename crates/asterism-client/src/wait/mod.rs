@@ -113,7 +113,7 @@ async fn follow(
     let mut stream = client.follow(request.clone()).await?;
     let mut last = None;
     loop {
-        // The future outlives each timeout, since it may be reconnecting to another replica.
+        // The future outlives each timeout, since it may be reconnecting to another controller.
         let mut next = pin!(stream.next());
         let progress = loop {
             last.iter().map(line).for_each(&mut *show);

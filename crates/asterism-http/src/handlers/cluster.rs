@@ -44,5 +44,5 @@ pub async fn rotate_secrets(mut client: Client) -> Result<One<RotatedView>> {
 }
 
 pub async fn snapshot(mut client: Client, Consistency(consistency): Consistency) -> Result<Binary> {
-    Ok(Binary(client.call(v1::SaveSnapshotRequest { consistency }).await?.content))
+    Ok(Binary(client.call(v1::SaveBackupRequest { consistency }).await?.content))
 }

@@ -1,7 +1,7 @@
 //! Reads and changes the configuration of one object.
 //!
 //! Each change reads the object, and then writes on the condition that it is still the same. The replicated
-//! state checks that condition, so concurrent requests to different replicas lose no update.
+//! state checks that condition, so concurrent requests to different controllers lose no update.
 
 use std::marker::PhantomData;
 

@@ -12,7 +12,7 @@ pub mod members;
 
 use asterism_api::{Class, Failure};
 
-/// The item in the answer to a request that named it. Replicas answer NOT_FOUND for unknown names.
+/// The item in the answer to a request that named it. Controllers answer NOT_FOUND for unknown names.
 fn only<T>(items: impl IntoIterator<Item = T>) -> Result<T, Failure> {
     items
         .into_iter()

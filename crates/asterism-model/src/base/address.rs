@@ -132,7 +132,7 @@ impl HostPort {
         }
     }
 
-    /// Reads an address at which a replica is reached from other machines.
+    /// Reads an address at which a controller is reached from other machines.
     ///
     /// # Errors
     /// The address is malformed, or is a wildcard or multicast address.

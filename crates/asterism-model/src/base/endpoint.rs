@@ -14,7 +14,7 @@ pub const OVSDB_PORT: u16 = 6640;
 /// The address of a host's `ovsdb-server`, written as Open vSwitch's own tools write it.
 ///
 /// Operators' input is checked when it is parsed, and again by `apply`. The stored form is not checked: an
-/// unreadable log entry would stop all replicas.
+/// unreadable log entry would stop all controllers.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum OvsdbEndpoint {

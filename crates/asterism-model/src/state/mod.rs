@@ -67,8 +67,8 @@ pub struct ClusterIdentity {
     pub name: Name,
 }
 
-/// The replicated state. Equal on all replicas that applied the same log; changed by [`NetworkState::apply`]
-/// alone.
+/// The replicated state. Equal on all controllers that applied the same log; changed by
+/// [`NetworkState::apply`] alone.
 ///
 /// Invariants: see [`NetworkState::violations`].
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! The file is text, so `sed -n 2p FILE | jq` describes it without `asterctl`. Secrets are encrypted, as in
-//! the log. A replica does not start from such a file; the file is restored through the log
+//! the log. A controller does not start from such a file; the file is restored through the log
 //! ([`crate::Operation::RestoreState`]).
 
 use std::collections::BTreeMap;

@@ -1,10 +1,10 @@
-//! The stored form of commands and states, used in the log, in snapshots and between replicas.
+//! The stored form of commands and states, used in the log, in snapshots and between controllers.
 //!
 //! The format is versioned JSON, and includes the names of fields and variants. An added field has a default
 //! and is omitted while it has that value, so that a state without it keeps its digest. A test keeps the
 //! bytes of version 1. An incompatible format gets a new version and a conversion; meanings never change. The
-//! cluster's [`crate::FeatureLevel`] keeps unknown data from older replicas. A replica that still meets such
-//! data reports it and stops.
+//! cluster's [`crate::FeatureLevel`] keeps unknown data from older controllers. A controller that still meets
+//! such data reports it and stops.
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::error::Category;
@@ -97,7 +97,7 @@ pub fn stored_size(part: &impl Serialize) -> usize {
     serde_json::to_vec(part).map_or(0, |bytes| bytes.len())
 }
 
-/// SHA-256 of the stored form, in hexadecimal: equal on all replicas at equal index.
+/// SHA-256 of the stored form, in hexadecimal: equal on all controllers at equal index.
 pub fn digest(state: &NetworkState) -> String {
     hex::encode(&Sha256::digest(encode_state(state)))
 }
@@ -117,8 +117,8 @@ fn decode<T: Serialize + DeserializeOwned>(what: &'static str, bytes: &[u8]) -> 
         Category::Data => StoredError::Unknown { what, source: Some(source) },
         Category::Io | Category::Syntax | Category::Eof => malformed(source),
     })?;
-    // serde ignores unknown fields. A replica would then apply another command than the leader wrote, so the
-    // decoded value must contain all stored data.
+    // serde ignores unknown fields. A controller would then apply another command than the leader wrote, so
+    // the decoded value must contain all stored data.
     if encode(&stored.value) != bytes {
         return Err(StoredError::Unknown { what, source: None });
     }

@@ -65,7 +65,7 @@ impl NetworkState {
             matches!(
                 kind,
                 EventKind::EpochClaimed { .. }
-                    | EventKind::ReplicaDiverged { .. }
+                    | EventKind::ControllerDiverged { .. }
                     | EventKind::ClockCorrected { .. }
             )
         };

@@ -195,7 +195,7 @@ fn a_callers_preconditions_are_checked() {
     }
 }
 
-/// Replicas of different releases must agree on whether a precondition holds.
+/// Controllers of different releases must agree on whether a precondition holds.
 #[test]
 fn versions_are_stable_across_releases() {
     let all = Configuration::of(&World::of(&format!("{LAB}xapi-pool x1 pin=ab")).state);

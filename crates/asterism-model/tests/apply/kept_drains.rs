@@ -23,7 +23,7 @@ fn standings(state: &NetworkState) -> Vec<Standing> {
 fn only_an_undrain_ends_the_drain_of_a_leaving_host() {
     assert_eq!(standings(&drained(5, &[REMOVALS, ADDITIONS])), standings(&drained(5, &[])));
     let undrained = drained(5, &[REMOVALS, "enable p1/c", REMOVALS, ADDITIONS]);
-    assert_eq!(standings(&undrained), [Standing::Disabled, Standing::Enabled, Standing::Enabled]);
+    assert_eq!(standings(&undrained), [Standing::Drained, Standing::Enabled, Standing::Enabled]);
 }
 
 #[test]
@@ -31,7 +31,7 @@ fn a_configuration_keeps_the_drain_unless_it_names_a_standing() {
     let before = drained(5, &[]);
     let unlisted = "inventory x1 b#2@10.0.0.2\nremove x1/a";
     for leaving in [drained(5, &[REMOVALS]), drained(5, &[unlisted])] {
-        for standing in [None, Some(Standing::Enabled), Some(Standing::Disabled)] {
+        for standing in [None, Some(Standing::Enabled), Some(Standing::Drained)] {
             let mut wanted = Configuration::of(&before);
             wanted.hosts.iter_mut().for_each(|host| host.standing = standing);
             let batch = plan(&leaving, &Request { wanted, ..Request::default() }).unwrap().batch;

@@ -59,7 +59,7 @@ fn secrets_that_were_changed_meanwhile_keep_what_they_hold() {
     assert_eq!(world.state.secrets_key(), Some("00ee"));
 }
 
-/// Replicas of level 1 would not remember it, and have another state then.
+/// Controllers of level 1 would not remember it, and have another state then.
 #[test]
 fn a_pool_remembers_its_networks_from_level_2_on() {
     let has_carried = |state: &NetworkState| -> Vec<bool> {
@@ -75,7 +75,7 @@ fn a_pool_remembers_its_networks_from_level_2_on() {
     }
 }
 
-/// A restore keeps the level of the current replicas, not that of the backup.
+/// A restore keeps the level of the current controllers, not that of the backup.
 #[test]
 fn a_backup_of_a_newer_version_waits_for_the_level_and_an_old_one_lowers_none() {
     let restore = |state: &NetworkState| Operation::RestoreState {

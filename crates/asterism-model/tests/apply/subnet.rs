@@ -77,7 +77,7 @@ impl Cluster {
     }
 }
 
-/// Replicas of all versions must assign the same addresses, so these values never change.
+/// Controllers of all versions must assign the same addresses, so these values never change.
 #[test]
 fn the_first_addresses_follow_from_the_mac_addresses() {
     let mut cluster = Cluster::with("subnet=192.168.7.0/24");

@@ -42,7 +42,7 @@ struct Kept {
     file: &'static str,
     /// The history that produces the state.
     history: fn() -> NetworkState,
-    /// A replica that runs another version of this program must come to the same.
+    /// A controller that runs another version of this program must come to the same.
     digest: &'static str,
 }
 
@@ -244,7 +244,7 @@ fn a_field_that_is_not_known_is_refused_and_not_passed_over() {
     }
 }
 
-/// An outdated replica names the data that it does not know, and skips nothing.
+/// An outdated controller names the data that it does not know, and skips nothing.
 #[test]
 fn what_only_a_newer_version_knows_is_refused_by_name() {
     let state = text(&kept("state.json")).replacen(r#""clock":"#, r#""level":9,"clock":"#, 1);

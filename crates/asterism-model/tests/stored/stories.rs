@@ -135,7 +135,7 @@ pub const REFUSED_ADOPTED: &[&str] = &[
     "move-pool n2 x1",
 ];
 
-/// A replica whose state was not the others'.
+/// A controller whose state was not the others'.
 pub const DIVERGED: &str = "
     @1000 init lab id=42337
     claim c1

@@ -22,7 +22,7 @@ use crate::{
     },
 };
 
-/// Everything that Asterism wants on a host. It depends on the state alone, so all replicas of one version
+/// Everything that Asterism wants on a host. It depends on the state alone, so all controllers of one version
 /// derive the same. A host that is leaving or removed should have nothing.
 pub fn target(state: &NetworkState, host: HostId) -> HostTarget {
     Targets::of(state).host(host)

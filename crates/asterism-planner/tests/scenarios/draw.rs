@@ -1,11 +1,14 @@
 //! Renders the changes in a scenario as text.
 //!
 //! ```text
-//! n1: vni=1 p1=a+b p2=d+e pool-center=p1    first choices, + before standbys; `p1: a -> b (dead)` is a change with its
+//! n1: vni=1 p1=a+b p2=d+e pool-center=p1    first choices, + before standbys; `p1: a -> b (dead)` is a
+//! change with its
 //!                                           cause, `p1: + b -> c` another standby, `p1: > b (moved)` a move that begins
-//! n1 is at p1=a+b>b~a p2=d+e                moves in progress: > marks the next center or pool, ~ a drained host,
+//! n1 is at p1=a+b>b~a p2=d+e                moves in progress: > marks the next center or pool, ~ a drained
+//! host,
 //!                                           ~~ of its standby alone
-//! p1/a +br +b +^p2/d -c ~^e !f ~g(drained)  the tunnels of one host, named by their peers: + new, - gone, ~ changed in
+//! p1/a +br +b +^p2/d -c ~^e !f ~g(drained)  the tunnels of one host, named by their peers: + new, - gone, ~
+//! changed in
 //!                                           place, ! removed and added again;
 //!                                           ^ leads toward the root; br is the bridge, link its link to
 //!                                           a trunk; [n1] is the trunk whose oldest member is n1
@@ -231,7 +234,7 @@ fn elections(state: &NetworkState, after: u64) -> Vec<String> {
             | EventKind::PoolLeaving { .. } => others.push(event.kind.to_string()),
             EventKind::ClusterInitialised { .. }
             | EventKind::EpochClaimed { .. }
-            | EventKind::ReplicaDiverged { .. }
+            | EventKind::ControllerDiverged { .. }
             | EventKind::ClockCorrected { .. }
             | EventKind::PoolAdded { .. }
             | EventKind::PoolRemoved { .. }

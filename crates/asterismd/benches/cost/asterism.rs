@@ -1,4 +1,4 @@
-//! Three Asterism replicas and their clients.
+//! Three Asterism controllers and their clients.
 
 use std::{
     fs,
@@ -100,8 +100,8 @@ impl Contender for Cluster {
     async fn settled(&self) -> anyhow::Result<Option<usize>> {
         let mut admin = self.admins()?.swap_remove(0);
         let all = admin.get_cluster_status(v1::GetClusterStatusRequest::default()).await?.into_inner();
-        let applied = |replica: &v1::Replica| Some(replica.reachable()?.applied_index);
-        let indexes: Vec<Option<u64>> = all.replicas.iter().map(applied).collect();
+        let applied = |controller: &v1::Controller| Some(controller.reachable()?.applied_index);
+        let indexes: Vec<Option<u64>> = all.controllers.iter().map(applied).collect();
         let is_whole =
             indexes.len() == 3 && indexes.iter().all(|index| index.is_some() && *index == indexes[0]);
         let leader = all.leader.filter(|_| is_whole);

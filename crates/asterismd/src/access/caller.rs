@@ -20,7 +20,7 @@ pub fn of<T>(request: &Request<T>) -> Result<Caller, ApiError> {
     caller.ok_or_else(|| ApiError::NotPermitted("a node can't request changes on its own behalf".to_owned()))
 }
 
-/// Names the caller in a request to another replica.
+/// Names the caller in a request to another controller.
 pub fn attach(metadata: &mut MetadataMap, caller: &Caller) {
     let text = serde_json::to_vec(caller).expect("a caller is serializable");
     metadata.insert_bin(HEADER, MetadataValue::from_bytes(&text));

@@ -1,7 +1,7 @@
 //! Records denied calls in the audit trail.
 //!
 //! Any holder of a certificate can cause unlimited denials. So the trail gets one per minute for each caller
-//! and method, and the queue is short. This replica's log has all of them.
+//! and method, and the queue is short. This controller's log has all of them.
 
 use std::{collections::BTreeMap, time::Duration};
 

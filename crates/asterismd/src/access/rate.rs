@@ -1,5 +1,5 @@
 //! How many changes one caller may ask for in a second: a runaway script must not fill the log of all
-//! replicas.
+//! controllers.
 
 use std::{
     collections::BTreeMap,

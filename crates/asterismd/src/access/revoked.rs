@@ -1,4 +1,4 @@
-//! The revoked certificates, as far as this replica has applied the log.
+//! The revoked certificates, as far as this controller has applied the log.
 
 use std::{collections::BTreeSet, future::pending};
 

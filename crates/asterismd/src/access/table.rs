@@ -1,4 +1,4 @@
-//! The access table: who may make each call, and which replica answers it.
+//! The access table: who may make each call, and which controller answers it.
 //!
 //! A call that is not listed needs an admin. A test compares the table with the service definition.
 
@@ -11,27 +11,27 @@ use asterism_model::AccessRole::{self, Admin, Operator, Viewer};
 pub enum Need {
     /// Callers with this role or a higher one.
     Role(AccessRole),
-    /// Replicas, in their own name.
+    /// Controllers, in their own name.
     Node,
     /// Both.
     NodeOr(AccessRole),
 }
 
-/// Which replica answers a call. The router of the admin service forwards the request there.
+/// Which controller answers a call. The router of the admin service forwards the request there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AnsweredBy {
-    /// The replica that receives the request.
+    /// The controller that receives the request.
     Receiver,
     Leader,
     /// The leader, or the receiver if the request's `consistency` is `STALE`.
     LeaderUnlessStale,
-    /// The leader, although another replica leads by the time it answers.
+    /// The leader, although another controller leads by the time it answers.
     OutgoingLeader,
-    /// The replica in the request's `node`, or the receiver if that is 0.
+    /// The controller in the request's `node`, or the receiver if that is 0.
     NamedNode,
 }
 
-/// The service between replicas. It also checks that each sender is the node that it claims to be.
+/// The service between controllers. It also checks that each sender is the node that it claims to be.
 const RAFT: &str = "/asterism.raft.v1.Raft/";
 const ADMIN: &str = "/asterism.admin.v1.Admin/";
 
@@ -46,7 +46,7 @@ type Row = (&'static str, Effect, Need, AnsweredBy);
 
 /// The calls of the admin service.
 const CALLS: &[Row] = &[
-    // Replicas query each other's status.
+    // Controllers query each other's status.
     ("GetClusterStatus", Reads, Need::NodeOr(Viewer), Receiver),
     // Its entry changes nothing, so monitoring may call it.
     ("Probe", Reads, Need::Role(Viewer), Leader),
@@ -102,13 +102,13 @@ const CALLS: &[Row] = &[
     ("SaveSnapshot", Reads, Need::Role(Admin), LeaderUnlessStale),
     ("RestoreSnapshot", Changes, Need::Role(Admin), Leader),
     ("AcceptDataLoss", Changes, Need::Role(Admin), Leader),
-    // Replicas send it directly to the leader.
+    // Controllers send it directly to the leader.
     ("ReportDenied", Changes, Need::Node, Receiver),
     ("ReportCertificate", Changes, Need::Node, Receiver),
     ("CheckReach", Reads, Need::Node, Receiver),
 ];
 
-/// Services that reveal only that the replica runs, and which methods it has.
+/// Services that reveal only that the controller runs, and which methods it has.
 const OPEN: [&str; 2] = ["/grpc.health.v1.Health/", "/grpc.reflection.v1.ServerReflection/"];
 
 /// What the call to this path needs.
@@ -133,7 +133,7 @@ pub fn is_change(path: &str) -> bool {
         .is_some_and(|method| find(method).is_none_or(|(_, effect, ..)| effect == Changes))
 }
 
-/// Which replica answers the call to this path; `None` if the call is not listed.
+/// Which controller answers the call to this path; `None` if the call is not listed.
 pub fn answered_by(path: &str) -> Option<AnsweredBy> {
     path.strip_prefix(ADMIN).and_then(find).map(|(.., answered_by)| answered_by)
 }

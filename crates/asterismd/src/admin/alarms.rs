@@ -1,4 +1,4 @@
-//! While this replica leads, runs the checks of `asterctl doctor` and records their alarms.
+//! While this controller leads, runs the checks of `asterctl doctor` and records their alarms.
 
 use std::time::Duration;
 
@@ -53,7 +53,7 @@ impl AlarmRecorder {
         }
     }
 
-    /// `None` unless this replica could commit a report.
+    /// `None` unless this controller could commit a report.
     fn working_epoch(&self) -> Option<u64> {
         let epoch = self.view.borrow().leading.as_ref()?.epoch;
         let has_quorum = self.consensus.status().last_contact? < self.consensus.replica.timeouts().failover();

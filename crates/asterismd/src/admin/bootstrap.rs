@@ -69,7 +69,7 @@ impl Bootstrap {
         Ok(v1::InitClusterResponse { cluster_id: id.to_string(), name: name.to_string() })
     }
 
-    /// Gives the cluster its identity, through whichever replica leads first.
+    /// Gives the cluster its identity, through whichever controller leads first.
     async fn name_cluster(&self, caller: &Caller, id: ClusterId, name: &Name) -> Result<(), ApiError> {
         let leadership = self.replica.watch_leadership().borrow().clone();
         let here = self.replica.status();

@@ -1,5 +1,5 @@
-//! Runs the health checks for a caller. Any replica does that: it asks the leader for what only that knows,
-//! and does without if there is none.
+//! Runs the health checks for a caller. Any controller does that: it asks the leader for what only that
+//! knows, and does without if there is none.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use crate::{
     monitoring::health::{Facts, examine},
 };
 
-/// How long a replica with a quorum waits for a leader. An election takes less.
+/// How long a controller with a quorum waits for a leader. An election takes less.
 const LEADER_WAIT: Duration = Duration::from_secs(3);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 

@@ -36,7 +36,7 @@ impl Events {
         loop {
             applied.mark_unchanged();
             let state = self.replica.read_stale().state;
-            // A stale replica may just lack the reader's last event yet.
+            // A stale controller may just lack the reader's last event yet.
             if !is_checked && (last <= state.last_event() || request.consistency() != v1::Consistency::Stale)
             {
                 is_checked = true;

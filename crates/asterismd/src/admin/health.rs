@@ -1,4 +1,4 @@
-//! Reports the status of the cluster's replicas, and tests whether the log accepts entries.
+//! Reports the status of the cluster's controllers, and tests whether the log accepts entries.
 
 use std::sync::Arc;
 
@@ -10,15 +10,15 @@ use tokio::time::Instant;
 
 use crate::{
     base::consensus::Consensus,
+    controller::members::waits_for,
     monitoring::{
         alarms::{sites::lost_with, wording::in_force},
         live,
         status::{RECENT_LEADERS, Statuses},
     },
-    replica::members::waits_for,
 };
 
-/// Answers questions about the replicas.
+/// Answers questions about the controllers.
 #[derive(Clone)]
 pub struct Health {
     consensus: Consensus,
@@ -30,7 +30,7 @@ impl Health {
         Self { consensus, statuses }
     }
 
-    /// Commits an entry that changes nothing: it sets the settings to their current values. This replica
+    /// Commits an entry that changes nothing: it sets the settings to their current values. This controller
     /// leads, or did a moment ago.
     pub async fn probe_log(&self) -> Result<v1::ProbeAnswer, ApiError> {
         let start = Instant::now();
@@ -60,7 +60,7 @@ impl Health {
             });
         }
         let asked = members.iter().filter(|member| !local || member.peer.node == self.consensus.node);
-        let replicas = join_all(asked.map(|member| self.replica_status(member))).await;
+        let controllers = join_all(asked.map(|member| self.replica_status(member))).await;
         let (state, now) = (self.consensus.state(), self.consensus.clock.wall());
         let is_recent_claim = |event: &&Arc<Event>| {
             matches!(event.kind, EventKind::EpochClaimed { .. })
@@ -74,9 +74,9 @@ impl Health {
             node: self.consensus.node.0,
             leader: match self.consensus.replica.refusal() {
                 None => status.leader.map(|leader| leader.node.0),
-                Some(_) => leader_among(&replicas),
+                Some(_) => leader_among(&controllers),
             },
-            replicas,
+            controllers,
             settings: state.cluster().map(|_| convert::settings(state.settings())),
             invited: if local { Vec::new() } else { self.invited(&status.members).await },
             waiting_for: if status.members.is_empty() {
@@ -104,7 +104,7 @@ impl Health {
         }
     }
 
-    async fn replica_status(&self, member: &MemberStatus) -> v1::Replica {
+    async fn replica_status(&self, member: &MemberStatus) -> v1::Controller {
         let asked = Instant::now();
         let is_own = member.peer.node == self.consensus.node;
         let answer =
@@ -113,16 +113,16 @@ impl Health {
         let status = match answer {
             Ok(mut status) => {
                 status.lag = member.lag.filter(|_| !is_own && refused.is_empty());
-                v1::replica::Status::Reachable(status)
+                v1::controller::Status::Reachable(status)
             }
-            Err(why) => v1::replica::Status::Unreachable(why),
+            Err(why) => v1::controller::Status::Unreachable(why),
         };
         let (clock_ahead_ms, round_trip_ms) = match &status {
-            v1::replica::Status::Reachable(_) if is_own => (Some(0), Some(0)),
-            v1::replica::Status::Reachable(status) => self.statuses.clock_of(status, asked.elapsed()),
-            v1::replica::Status::Unreachable(_) => (None, None),
+            v1::controller::Status::Reachable(_) if is_own => (Some(0), Some(0)),
+            v1::controller::Status::Reachable(status) => self.statuses.clock_of(status, asked.elapsed()),
+            v1::controller::Status::Unreachable(_) => (None, None),
         };
-        v1::Replica {
+        v1::Controller {
             clock_ahead_ms,
             round_trip_ms,
             node: member.peer.node.0,
@@ -134,13 +134,13 @@ impl Health {
         }
     }
 
-    /// Why a member's data directory is refused, by its own report or by this replica's knowledge. The
+    /// Why a member's data directory is refused, by its own report or by this controller's knowledge. The
     /// refusal of a second process is not the member's.
-    fn refusal_of(&self, member: &MemberStatus, status: Option<&v1::ReplicaStatus>) -> String {
+    fn refusal_of(&self, member: &MemberStatus, status: Option<&v1::ControllerStatus>) -> String {
         let replica = &self.consensus.replica;
         match status {
             Some(status) if !status.refusal.is_empty() => status.refusal.clone(),
-            // A refused replica judges no directory.
+            // A refused controller judges no directory.
             Some(status) if status.last_log_index == 0 && member.voter && replica.refusal().is_some() => {
                 "its data directory is empty".to_owned()
             }
@@ -189,9 +189,9 @@ impl Health {
     }
 }
 
-/// The leader by the replicas' own reports, for a replica that is refused and follows none.
-fn leader_among(replicas: &[v1::Replica]) -> Option<u64> {
-    let reports = replicas.iter().filter_map(|replica| Some((replica.reachable()?, replica.node)));
+/// The leader by the controllers' own reports, for a controller that is refused and follows none.
+fn leader_among(controllers: &[v1::Controller]) -> Option<u64> {
+    let reports = controllers.iter().filter_map(|replica| Some((replica.reachable()?, replica.node)));
     let leaders = reports.filter(|(status, _)| status.role() == v1::Role::Leader);
     leaders.map(|(status, node)| (status.term, node)).max().map(|(_, node)| node)
 }

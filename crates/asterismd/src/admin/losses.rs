@@ -1,5 +1,5 @@
-//! Accepts the loss of acknowledged changes that hosts or refused replicas still have. While hosts have them,
-//! [`super::write`] refuses changes.
+//! Accepts the loss of acknowledged changes that hosts or refused controllers still have. While hosts have
+//! them, [`super::write`] refuses changes.
 
 use std::collections::BTreeSet;
 
@@ -30,8 +30,9 @@ impl Losses {
         let refused = |reason, problem| Err(ApiError::Members { reason, problem });
         let shown = self.view.borrow().clone();
         let Some(leading) = &shown.leading else { return Err(ApiError::NotLeader { leader: None }) };
-        let on_replicas = losses::versions_of_replicas(&self.consensus.replica, &self.consensus.state());
-        let lost = leading.lost_changes.values().chain(on_replicas.values());
+        let on_controllers =
+            losses::versions_of_controllers(&self.consensus.replica, &self.consensus.state());
+        let lost = leading.lost_changes.values().chain(on_controllers.values());
         let Some(last) = lost.map(StateVersion::timeline).max() else {
             if let Some(why) = losses::unknown(&self.consensus.state(), Some(leading)) {
                 return Err(ApiError::Busy(format!("it is unknown whether changes were lost: {why}")));

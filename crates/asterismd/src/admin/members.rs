@@ -15,8 +15,8 @@ use v1::change_members_request::Change;
 use super::propose::Proposer;
 use crate::{
     base::consensus::{Consensus, DEADLINE},
+    controller::members::MAX_VOTERS,
     monitoring::status::Statuses,
-    replica::members::MAX_VOTERS,
 };
 
 /// How long a transfer of leadership may take, including the time for a voter to catch up.
@@ -248,7 +248,7 @@ impl Members {
         Ok((Step::Remove(node), warnings))
     }
 
-    /// This replica's own [`crate::replica::members`] task may do the removal first.
+    /// This controller's own [`crate::controller::members`] task may do the removal first.
     async fn wait_until_gone(&self, node: NodeId) -> Result<(), ApiError> {
         let start = Instant::now();
         loop {
@@ -273,7 +273,7 @@ impl Members {
         let view = self.consensus.replica.read_stale();
         let before = view.state.membership().drained();
         let drained = voters.iter().filter(|voter| **voter == node || before.contains(voter)).count();
-        // Then every majority has at least one replica that may lead.
+        // Then every majority has at least one controller that may lead.
         let most = (voters.len() - 1) / 2;
         if drained > most {
             let problem = format!(

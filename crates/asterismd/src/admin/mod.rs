@@ -1,10 +1,11 @@
 //! The admin service: creates its parts, and gives each part only the handles that it needs.
 //!
-//! Any replica accepts requests. The gate ([`crate::access`]) checks the permission, `router` forwards the
-//! request if another replica answers it, and `service` calls the responsible part. Changes and linearizable
-//! reads go to the leader, since it also knows what is on the hosts.
+//! Any controller accepts requests. The gate ([`crate::access`]) checks the permission, `router` forwards the
+//! request if another controller answers it, and `service` calls the responsible part. Changes and
+//! linearizable reads go to the leader, since it also knows what is on the hosts.
 
 mod alarms;
+mod backup;
 mod bootstrap;
 mod certificates;
 mod configure;
@@ -26,7 +27,6 @@ mod rotation;
 mod router;
 mod service;
 mod silences;
-mod snapshot;
 mod stream;
 mod upgrade;
 mod webhooks;
@@ -41,19 +41,19 @@ use tokio_stream::Stream;
 use tonic::{Response, Status};
 
 use self::{
-    bootstrap::Bootstrap, certificates::Certificates, configure::Configurator, events::Events,
-    health::Health, losses::Losses, members::Members, pools::XapiPools, progress::ProgressTracker,
-    propose::Proposer, read::Reader, receipts::receipts, rotation::KeyRotation, router::Router,
-    silences::Silences, snapshot::Snapshots, upgrade::Upgrades, webhooks::Webhooks, whatif::Forecaster,
+    backup::Backups, bootstrap::Bootstrap, certificates::Certificates, configure::Configurator,
+    events::Events, health::Health, losses::Losses, members::Members, pools::XapiPools,
+    progress::ProgressTracker, propose::Proposer, read::Reader, receipts::receipts, rotation::KeyRotation,
+    router::Router, silences::Silences, upgrade::Upgrades, webhooks::Webhooks, whatif::Forecaster,
     write::Writer,
 };
 use crate::{
     base::{consensus::Consensus, peers::PeerClients},
     config::Config,
+    controller::traces::Traces,
     keys::credentials::CredentialState,
     leader::LeaderWatch,
     monitoring::{metrics::Metrics, reach::Checker, status::Statuses, webhooks::Courier},
-    replica::traces::Traces,
 };
 
 pub use alarms::AlarmRecorder;
@@ -62,7 +62,7 @@ pub use receipts::ReceiptTimer;
 type Answer<T> = Result<Response<T>, Status>;
 type Streamed<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
-/// What the service uses of the rest of the replica.
+/// What the service uses of the rest of the controller.
 pub struct Handles {
     pub consensus: Consensus,
     pub statuses: Statuses,
@@ -96,7 +96,7 @@ pub struct AdminService {
     members: Members,
     upgrades: Upgrades,
     key_rotation: KeyRotation,
-    snapshots: Snapshots,
+    backups: Backups,
     silences: Silences,
     webhooks: Webhooks,
     losses: Losses,
@@ -117,14 +117,14 @@ impl AdminService {
             courier,
             stopped,
         } = handles;
-        let Consensus { node, replica, clock, .. } = consensus.clone();
+        let Consensus { node, controller, clock, .. } = consensus.clone();
         let Config { cluster, pools, .. } = config;
         let timeouts = config.settings.timeouts;
         let delays = Delays { timeouts, session: config.sessions.liveness.until_given_up() };
 
         let reader = Reader::new(node, clock.clone(), timeouts, view.clone());
         let progress = ProgressTracker::new(
-            replica.clone(),
+            controller.clone(),
             reader.clone(),
             clock,
             timeouts,
@@ -132,7 +132,7 @@ impl AdminService {
             stopped.clone(),
         );
         let (receipts, timer) =
-            receipts(metrics.counters.clone(), progress.clone(), replica.clone(), view.clone());
+            receipts(metrics.counters.clone(), progress.clone(), controller.clone(), view.clone());
         let proposer = Proposer::new(consensus.clone(), statuses.clone());
         let writer = Writer {
             consensus: consensus.clone(),
@@ -154,9 +154,9 @@ impl AdminService {
             view: view.clone(),
         };
         let service = Self {
-            router: Router::new(node, replica.clone(), peers.clone()),
+            router: Router::new(node, controller.clone(), peers.clone()),
             forecaster: Forecaster::new(consensus.clone(), reader.clone(), view.clone(), delays),
-            events: Events::new(replica.clone(), stopped),
+            events: Events::new(controller.clone(), stopped),
             pools: XapiPools {
                 consensus: consensus.clone(),
                 writer: writer.clone(),
@@ -171,7 +171,7 @@ impl AdminService {
                 pools: pools.clone(),
                 credentials: credentials.clone(),
             },
-            bootstrap: Bootstrap::new(cluster.clone(), replica, peers, proposer.clone(), upgrades.clone()),
+            bootstrap: Bootstrap::new(cluster.clone(), controller, peers, proposer.clone(), upgrades.clone()),
             certificates: Certificates {
                 consensus: consensus.clone(),
                 proposer: proposer.clone(),
@@ -184,7 +184,7 @@ impl AdminService {
             webhooks: Webhooks { proposer: proposer.clone(), courier },
             members: Members::new(cluster.clone(), consensus.clone(), proposer.clone(), statuses.clone()),
             key_rotation: KeyRotation::new(consensus.clone(), proposer.clone(), statuses, credentials),
-            snapshots: Snapshots::new(consensus.clone(), proposer.clone()),
+            backups: Backups::new(consensus.clone(), proposer.clone()),
             read_queues: read_queue::ReadQueues::new(view.clone()),
             losses: Losses::new(consensus.clone(), proposer, view),
             consensus,

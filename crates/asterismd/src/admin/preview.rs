@@ -12,7 +12,7 @@ use asterism_model::{
 };
 use asterism_raft::View;
 
-use super::{AdminService, read::Origin, snapshot, webhooks::Webhooks};
+use super::{AdminService, backup, read::Origin, webhooks::Webhooks};
 use crate::base::busy::run_blocking;
 
 impl AdminService {
@@ -40,7 +40,7 @@ impl AdminService {
                     format!("this change needs the role admin; this certificate has {}", caller.role);
                 return Err(ApiError::NotPermitted(problem));
             }
-            Change::RestoreSnapshot(file) => {
+            Change::RestoreBackup(file) => {
                 return self.preview_restore(&view, &file.content).await;
             }
             Change::AcceptDataLoss(_) => run_blocking(|| self.reader.effect_of_loss(&view.state))?,
@@ -60,7 +60,7 @@ impl AdminService {
     }
 
     async fn preview_restore(&self, view: &View, file: &[u8]) -> Result<v1::WritePreview, ApiError> {
-        let restoration = run_blocking(|| snapshot::decode(file).map(|it| self.snapshots.restoration(it)))?;
+        let restoration = run_blocking(|| backup::decode(file).map(|it| self.backups.restoration(it)))?;
         let next = run_blocking(|| view.state.after(&restoration))?;
         let changes = run_blocking(|| config::all_changes(&view.state, &next));
         let effect = based_on(view, self.reader.effect(&view.state, &next, changes, Origin::Backup).await?);

@@ -14,7 +14,7 @@ use crate::{
     },
 };
 
-/// Proposes changes. If a change needs a higher feature level, the error names the outdated replicas.
+/// Proposes changes. If a change needs a higher feature level, the error names the outdated controllers.
 #[derive(Clone)]
 pub struct Proposer {
     consensus: Consensus,
@@ -50,15 +50,15 @@ impl Proposer {
         operation: Operation,
         request: Option<RequestId>,
     ) -> Result<Proposed, ApiError> {
-        let Consensus { replica, clock, .. } = &self.consensus;
-        let proposed = replica.propose_for(caller, operation, request, clock.wall(), deadline).await;
+        let Consensus { controller, clock, .. } = &self.consensus;
+        let proposed = controller.propose_for(caller, operation, request, clock.wall(), deadline).await;
         match proposed {
             Err(ProposeError::Closed(refusal)) => Err(self.closed(refusal).await),
             proposed => proposed.map_err(proposal_failure),
         }
     }
 
-    /// The refusal, with the replicas that prevent the change.
+    /// The refusal, with the controllers that prevent the change.
     pub async fn closed(&self, refusal: Refusal) -> ApiError {
         let members = self.statuses.ask_members().await;
         let behind = behind(&members, highest(&members));

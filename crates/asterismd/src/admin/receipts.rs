@@ -15,7 +15,7 @@ use tokio::{
 };
 
 use super::progress::ProgressTracker;
-use crate::{base::counters::Counters, leader::LeaderWatch, replica::traces::Trace};
+use crate::{base::counters::Counters, controller::traces::Trace, leader::LeaderWatch};
 
 /// How many changes may wait for the task.
 const QUEUE: usize = 256;
@@ -86,7 +86,7 @@ impl Receipts {
 }
 
 impl ReceiptTimer {
-    /// Measures changes until the replica stops.
+    /// Measures changes until the controller stops.
     pub async fn run(mut self, mut stopped: watch::Receiver<bool>) {
         tokio::select! {
             () = self.measure_changes() => {}

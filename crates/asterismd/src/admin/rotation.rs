@@ -74,7 +74,7 @@ impl KeyRotation {
     }
 }
 
-/// The cluster keys that this replica has now.
+/// The cluster keys that this controller has now.
 pub(super) fn cluster_keys(credentials: &watch::Receiver<CredentialState>) -> Result<Keyring, ApiError> {
     credentials.borrow().credentials.keys.clone().ok_or_else(no_cluster_key)
 }

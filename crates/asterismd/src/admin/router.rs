@@ -1,4 +1,4 @@
-//! Forwards each request to the replica that the access table names, or answers it locally.
+//! Forwards each request to the controller that the access table names, or answers it locally.
 //!
 //! A forwarded request is never forwarded again.
 
@@ -42,7 +42,7 @@ impl Selector {
     }
 }
 
-/// The replica that a request is forwarded to.
+/// The controller that a request is forwarded to.
 enum Destination {
     /// The wait for its answer ends when it is replaced.
     Leader(Peer),
@@ -78,8 +78,8 @@ impl Router {
         }
     }
 
-    /// Like [`Self::unary`], for a stream of answers. Only its start is monitored. If the other replica hangs
-    /// later, the connection's keep-alive ends the stream.
+    /// Like [`Self::unary`], for a stream of answers. Only its start is monitored. If the other controller
+    /// hangs later, the connection's keep-alive ends the stream.
     pub async fn stream<R, F>(
         &self,
         request: Request<R>,
@@ -97,7 +97,7 @@ impl Router {
         Ok(stream.map(|items| Box::pin(items) as Streamed<R::Item>))
     }
 
-    /// Only the leader names the members, since a removed replica would name outdated ones for ever.
+    /// Only the leader names the members, since a removed controller would name outdated ones for ever.
     fn respond<T>(&self, answer: T) -> Response<T> {
         let mut response = Response::new(answer);
         if self.replica.watch_leadership().borrow().is_leader {
@@ -112,7 +112,7 @@ impl Router {
         response
     }
 
-    /// `None` if this replica answers.
+    /// `None` if this controller answers.
     fn destination<T>(
         &self,
         request: &Request<T>,
@@ -135,7 +135,7 @@ impl Router {
         })
     }
 
-    /// `None` if this replica leads.
+    /// `None` if this controller leads.
     fn leader<T>(&self, request: &Request<T>) -> Result<Option<Peer>, ApiError> {
         let leadership = self.replica.watch_leadership().borrow().clone();
         if leadership.is_leader {
@@ -150,7 +150,7 @@ impl Router {
         }
     }
 
-    /// `None` if `node` is 0 or this replica.
+    /// `None` if `node` is 0 or this controller.
     fn member<T>(&self, request: &Request<T>, node: NodeId) -> Result<Option<Peer>, ApiError> {
         if node == NodeId(0) || node == self.node {
             return Ok(None);
@@ -185,8 +185,8 @@ impl Router {
         answer.map_err(|status| translate_error(status, unreachable))
     }
 
-    /// Fails with [`ApiError::LeaderReplaced`] as soon as another replica leads, so that the client does not
-    /// wait for a dead machine.
+    /// Fails with [`ApiError::LeaderReplaced`] as soon as another controller leads, so that the client does
+    /// not wait for a dead machine.
     async fn unless_replaced<T>(&self, leader: &Peer, answer: impl Future<Output = Answer<T>>) -> Answer<T> {
         let mut leadership = self.replica.watch_leadership();
         let next = async {
@@ -221,8 +221,9 @@ pub(super) fn forwarded<T>(request: Request<T>) -> Request<T> {
 }
 
 /// Translates the error of a forwarded request. If the leader can't be connected, nothing was forwarded, and
-/// the client should not conclude that this replica is unreachable. If the leader denies permission, it means
-/// this replica, which was removed and still runs: the client itself had permission here and can ask others.
+/// the client should not conclude that this controller is unreachable. If the leader denies permission, it
+/// means this controller, which was removed and still runs: the client itself had permission here and can ask
+/// others.
 fn translate_error(status: Status, unreachable: ApiError) -> Status {
     if status.code() == Code::PermissionDenied {
         return ApiError::ForwardingDenied(status.message().to_owned()).into();
@@ -248,7 +249,7 @@ mod tests {
     use super::*;
 
     /// Found by the process chaos tests: clients treated the refusal as their own, and gave up although other
-    /// replicas would have answered.
+    /// controllers would have answered.
     #[test]
     fn a_replica_that_was_removed_sends_callers_to_others() {
         let refusal = ApiError::NotPermitted("controller 2 is no member of the cluster".into());

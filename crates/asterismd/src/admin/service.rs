@@ -5,13 +5,13 @@ use asterism_model::Caller;
 use asterism_raft::View;
 use tonic::{Request, Streaming};
 
-use super::{AdminService, Answer, Streamed, read::Reader, router::Selector, snapshot, webhooks::Webhooks};
+use super::{AdminService, Answer, Streamed, backup, read::Reader, router::Selector, webhooks::Webhooks};
 use crate::{
     access::{self, caller},
     base::busy::run_blocking,
 };
 
-type Pieces = Streaming<v1::SnapshotPiece>;
+type Pieces = Streaming<v1::BackupPiece>;
 type AnswerTo<R> = Answer<<R as Unary>::Answer>;
 
 /// Implements the service. A group of methods has the name of the function that routes them, which also gets
@@ -28,8 +28,8 @@ macro_rules! methods {
             })*)*
 
             async fn restore_snapshot(&self, request: Request<Pieces>) -> Answer<v1::Receipt> {
-                let request = snapshot::receive(request).await?;
-                self.change(request, |caller, file| self.snapshots.restore(caller, file)).await
+                let request = backup::receive(request).await?;
+                self.change(request, |caller, file| self.backups.restore(caller, file)).await
             }
 
             async fn get_cluster_status(
@@ -137,7 +137,7 @@ methods! {
         get_topology(GetTopologyRequest.consistency) => |view, it| admin.reader.topologies(view, it);
         explain(ExplainRequest.consistency) => |view, it| admin.reader.explanation(view, it);
         what_if(WhatIfRequest.consistency) => |view, it| admin.forecaster.forecast(view, it);
-        save_snapshot(SaveSnapshotRequest.consistency) => |view, _| admin.snapshots.snapshot_file(view);
+        save_snapshot(SaveBackupRequest.consistency) => |view, _| admin.backups.backup_file(view);
         export_configuration(ExportConfigurationRequest.consistency) =>
             |view, request| convert::exported_configuration(&view.state, view.index, request.is_explicit);
     }
@@ -163,7 +163,7 @@ impl AdminService {
         self.call(request, |message| handler(caller, message)).await
     }
 
-    /// Routes a call that one replica answers about itself.
+    /// Routes a call that one controller answers about itself.
     async fn at_node<R: Unary>(
         &self,
         node: u64,

@@ -33,7 +33,7 @@ impl Upgrades {
         Self { consensus, proposer, statuses }
     }
 
-    /// Enables the features that all replicas support. Called on the leader.
+    /// Enables the features that all controllers support. Called on the leader.
     pub async fn finalize(&self, caller: Caller) -> Result<v1::FinalizeUpgradeResponse, ApiError> {
         self.require_newest().await?;
         let before = self.consensus.state().level();
@@ -52,7 +52,7 @@ impl Upgrades {
         Ok(self.consensus.state().level() < FeatureLevel::HIGHEST)
     }
 
-    /// Calls [`Self::raise_to_floor`] whenever this replica leads, until that is done.
+    /// Calls [`Self::raise_to_floor`] whenever this controller leads, until that is done.
     pub async fn run(self) {
         let mut reported = String::new();
         while !is_at_floor(&self.consensus.state()) {
@@ -121,6 +121,6 @@ impl Upgrades {
             (`asterctl controller remove`)",
             behind.join("; ")
         );
-        Err(ApiError::Members { reason: Reason::ReplicasTooOld, problem })
+        Err(ApiError::Members { reason: Reason::ControllersTooOld, problem })
     }
 }

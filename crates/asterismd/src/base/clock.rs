@@ -1,4 +1,4 @@
-//! The two clocks of a replica, read here and nowhere else.
+//! The two clocks of a controller, read here and nowhere else.
 //!
 //! The machine's clock may be wrong, and may jump. The time that the voters last agreed on is advanced with
 //! the monotonic clock. It replaces the machine's time if the two differ too much.
@@ -115,7 +115,7 @@ impl Clock {
         self.tick().min(Tick(self.heard_until.load(Ordering::Acquire)))
     }
 
-    /// `None` while this replica does not lead.
+    /// `None` while this controller does not lead.
     pub fn set_heard(&self, until: Option<Tick>) {
         self.heard_until.store(until.map_or(u64::MAX, |tick| tick.0), Ordering::Release);
     }

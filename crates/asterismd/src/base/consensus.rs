@@ -1,4 +1,4 @@
-//! Reads and proposals on this replica, with the deadline and the errors of the admin API.
+//! Reads and proposals on this controller, with the deadline and the errors of the admin API.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -15,7 +15,7 @@ pub const DEADLINE: Duration = Duration::from_secs(5);
 /// The explanation of "no quorum".
 const MINORITY: &str = "the leader can't reach a majority of the controllers";
 
-/// This replica's access to the log and the replicated state.
+/// This controller's access to the log and the replicated state.
 #[derive(Clone)]
 pub struct Consensus {
     pub node: NodeId,
@@ -30,7 +30,7 @@ pub struct Voters {
 }
 
 impl Consensus {
-    /// The state that this replica has applied. It may be stale.
+    /// The state that this controller has applied. It may be stale.
     pub fn state(&self) -> Arc<NetworkState> {
         self.replica.read_stale().state
     }

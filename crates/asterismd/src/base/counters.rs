@@ -74,7 +74,7 @@ impl Default for Counters {
             last_pictures: Arc::default(),
             pool_calls: Family::default(),
             writes: Family::default(),
-            // From 5 ms, the sync of two replicas, to 80 s, longer than clients wait.
+            // From 5 ms, the sync of two controllers, to 80 s, longer than clients wait.
             receipts: Family::new_with_constructor(|| Histogram::new(exponential_buckets(0.005, 2.0, 15))),
             receipts_overdue: Counter::default(),
             firewall_edits: Counter::default(),

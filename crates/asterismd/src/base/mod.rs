@@ -1,4 +1,4 @@
-//! What all other parts use: clocks, tasks, logs, and handles for the log and for the other replicas.
+//! What all other parts use: clocks, tasks, logs, and handles for the log and for the other controllers.
 
 pub(crate) mod busy;
 pub mod clock;

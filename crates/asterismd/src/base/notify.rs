@@ -1,7 +1,7 @@
-//! Notifies a supervisor by sd_notify(3) that the replica is ready, alive or stopping.
+//! Notifies a supervisor by sd_notify(3) that the controller is ready, alive or stopping.
 //!
-//! Without `NOTIFY_SOCKET`, nothing is sent. The watchdog is fed only while consensus answers. A replica
-//! without a quorum or with a hung disk keeps running; a deadlocked replica is restarted.
+//! Without `NOTIFY_SOCKET`, nothing is sent. The watchdog is fed only while consensus answers. A controller
+//! without a quorum or with a hung disk keeps running; a deadlocked controller is restarted.
 
 use asterism_raft::Replica;
 use sd_notify::NotifyState;

@@ -1,4 +1,4 @@
-//! Clients for the admin services of the other replicas.
+//! Clients for the admin services of the other controllers.
 
 use std::{
     collections::BTreeMap,
@@ -12,7 +12,7 @@ use asterism_api::{
 };
 use asterism_raft::Peer;
 
-/// Connections to the admin services of the other replicas, created on demand.
+/// Connections to the admin services of the other controllers, created on demand.
 #[derive(Clone)]
 pub struct PeerClients {
     connections: Arc<Mutex<Connections>>,

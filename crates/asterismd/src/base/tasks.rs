@@ -11,7 +11,7 @@ use tokio::{
 };
 use tracing::{error, warn};
 
-/// The running tasks of a replica, with their names.
+/// The running tasks of a controller, with their names.
 #[derive(Default)]
 pub struct Tasks(Vec<(&'static str, JoinHandle<()>)>);
 
@@ -62,7 +62,7 @@ impl Ticks {
         Self { interval, stopped }
     }
 
-    /// Waits for the next tick; false when the replica stops.
+    /// Waits for the next tick; false when the controller stops.
     pub async fn tick(&mut self) -> bool {
         tokio::select! {
             _ = self.interval.tick() => true,

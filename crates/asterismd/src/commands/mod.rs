@@ -1,4 +1,4 @@
-//! The commands beside running a replica, and the checks before a start.
+//! The commands beside running a controller, and the checks before a start.
 
 pub mod dev;
 pub mod recover;

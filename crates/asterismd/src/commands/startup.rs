@@ -1,7 +1,7 @@
-//! The checks before a replica runs. Startup and `asterismd --check` share them and their messages.
+//! The checks before a controller runs. Startup and `asterismd --check` share them and their messages.
 //!
 //! Startup stops at the first error. [`check`] reports all errors. It changes nothing on disk, and does not
-//! disturb a replica that runs with the same configuration.
+//! disturb a controller that runs with the same configuration.
 
 use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, sync::Arc};
 
@@ -14,12 +14,12 @@ use tracing::warn;
 use crate::{
     base::logging,
     config::Config,
-    keys::credentials::Credentials,
-    monitoring::agreement,
-    replica::{
+    controller::{
         backups,
         ports::{PortError, Ports},
     },
+    keys::credentials::Credentials,
+    monitoring::agreement,
 };
 
 /// The results of the checks that startup needs.
@@ -32,14 +32,14 @@ impl Startup {
     /// Checks everything except the content of the data directory, which is checked when it is opened.
     ///
     /// # Errors
-    /// What a replica can't run with.
+    /// What a controller can't run with.
     pub fn prepare(config: &Config) -> anyhow::Result<Self> {
         let credentials = Arc::new(Credentials::new(config.node, config.texts.clone())?);
         agreement::check(&config.data_dir)?;
         if occupant(&config.replica())?.is_some() {
             return Err(StartError::InUse { path: config.data_dir.clone() }.into());
         }
-        backups::check_writable(&config.snapshots)?;
+        backups::check_writable(&config.backups)?;
         Ok(Self { credentials, ports: Ports::take(config)? })
     }
 }
@@ -65,7 +65,7 @@ pub fn keep_private(data_dir: &Path) {
 /// The result of `asterismd --check`.
 #[derive(Debug, Default)]
 pub struct Findings {
-    /// Why a replica would not start, or not be accepted by any other.
+    /// Why a controller would not start, or not be accepted by any other.
     pub refusals: Vec<String>,
     /// Problems that do not prevent a start.
     pub warnings: Vec<String>,
@@ -85,7 +85,7 @@ pub fn check(config: &Config, now: i64) -> Findings {
     }
     findings.require(logging::filter(&config.log));
     findings.require(agreement::check(&config.data_dir));
-    findings.require(backups::check_writable(&config.snapshots));
+    findings.require(backups::check_writable(&config.backups));
     match occupant(&config.replica()) {
         Ok(running) => {
             findings.running = running;
@@ -96,7 +96,7 @@ pub fn check(config: &Config, now: i64) -> Findings {
         Err(error) => findings.refuse(&error.into()),
     }
     let ports = Ports::take(config).map(drop);
-    // A running replica holds its ports, and releases them when it restarts.
+    // A running controller holds its ports, and releases them when it restarts.
     let is_own = |error: &PortError| findings.running.is_some_and(|process| error.is_of(process));
     if let Some(error) = ports.err().filter(|error| !is_own(error)) {
         findings.refusals.push(chain(&error));

@@ -1,4 +1,4 @@
-//! `[limits]`: what one client may cost this replica.
+//! `[limits]`: what one client may cost this controller.
 
 use serde::Deserialize;
 
@@ -14,7 +14,7 @@ pub(super) struct RawLimits {
     writes_per_second: Option<u64>,
 }
 
-/// What one client may cost this replica.
+/// What one client may cost this controller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
     pub connections: ConnectionLimits,

@@ -1,4 +1,4 @@
-//! The addresses of the replica's two listeners.
+//! The addresses of the controller's two listeners.
 
 use std::net::SocketAddr;
 

@@ -2,11 +2,11 @@
 //!
 //! Every refusal names the key and what would be valid.
 
+mod backups;
 mod firewall;
 mod limits;
 mod listen;
 mod peers;
-mod snapshots;
 mod traces;
 mod values;
 
@@ -26,10 +26,10 @@ use asterism_raft::{ReplicaConfig, Timing};
 use serde::Deserialize;
 
 use self::{
+    backups::RawBackupPlan,
     limits::RawLimits,
     listen::{metrics_address, overlap},
     peers::check_peers,
-    snapshots::RawSnapshots,
     traces::RawTraces,
     values::{DurationText, at_least, directory, duration, parse},
 };
@@ -40,9 +40,9 @@ use crate::{
 };
 
 pub use self::{
+    backups::BackupPlan,
     firewall::FirewallConfig,
     limits::{ConnectionLimits, Limits},
-    snapshots::SnapshotPlan,
     traces::{EXPORT_DEADLINE, TraceConfig},
 };
 
@@ -53,9 +53,9 @@ pub struct Config {
     pub cluster: Name,
     pub data_dir: PathBuf,
     pub listen: SocketAddr,
-    /// `host:port` at which replicas and operators reach this one.
+    /// `host:port` at which controllers and operators reach this one.
     pub advertise: String,
-    /// The addresses of the other replicas, needed if all have moved.
+    /// The addresses of the other controllers, needed if all have moved.
     pub peers: BTreeMap<NodeId, String>,
     /// The files of certificates and keys, and their reload interval.
     pub files: CredentialFiles,
@@ -64,7 +64,7 @@ pub struct Config {
     pub limits: Limits,
     pub timing: Timing,
     pub snapshot_every: u64,
-    pub snapshots: SnapshotPlan,
+    pub backups: BackupPlan,
     /// How sessions with hosts are kept.
     pub sessions: SessionConfig,
     pub settings: Settings,
@@ -109,7 +109,7 @@ struct RawConfig {
     #[serde(default)]
     limits: RawLimits,
     #[serde(default)]
-    snapshots: RawSnapshots,
+    snapshots: RawBackupPlan,
     #[serde(default)]
     log: RawLog,
     #[serde(default)]
@@ -241,7 +241,7 @@ impl Config {
             reload_every: duration("tls.reload_interval", raw.tls.reload_interval.as_deref(), RELOAD)?,
             limits: Limits::check(&raw.limits)?,
             timing: timing(&raw.raft)?,
-            snapshots: raw.snapshots.check(base, &data_dir)?,
+            backups: raw.snapshots.check(base, &data_dir)?,
             data_dir,
             snapshot_every: at_least("raft.snapshot_every", raw.raft.snapshot_every, 100, 5000)?,
             settings: Settings::default(),

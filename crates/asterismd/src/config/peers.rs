@@ -1,4 +1,4 @@
-//! `peers`: the addresses of the other replicas.
+//! `peers`: the addresses of the other controllers.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn peers_are_replicas_with_their_addresses() {
+    fn peers_are_controllers_with_their_addresses() {
         let check = |peers: &[&str]| {
             let peers: Vec<String> = peers.iter().map(|peer| (*peer).to_owned()).collect();
             check_peers(NodeId(1), &peers).map_err(|error| error.to_string())

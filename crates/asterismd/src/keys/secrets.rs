@@ -1,7 +1,7 @@
 //! Encrypts (seals) secrets with a cluster key before they enter the log, and decrypts (opens) them for use.
 //!
-//! The keys are only in a file that every replica's configuration names: not in the log, in snapshots or on
-//! the wire. The cipher is AES-256-GCM (NIST SP 800-38D) with a random nonce. The [`SecretOwner`] is the
+//! The keys are only in a file that every controller's configuration names: not in the log, in snapshots or
+//! on the wire. The cipher is AES-256-GCM (NIST SP 800-38D) with a random nonce. The [`SecretOwner`] is the
 //! associated data, so a password that is copied to another pool can't be decrypted. [`Secret`],
 //! [`ClusterKey`] and [`Keyring`] never print their content.
 
@@ -59,8 +59,8 @@ pub struct ClusterKey {
     id: String,
 }
 
-/// All keys that this replica knows, oldest first. There are two while a cluster goes from one to the next,
-/// else one.
+/// All keys that this controller knows, oldest first. There are two while a cluster goes from one to the
+/// next, else one.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Keyring {
     /// Never empty.
@@ -117,14 +117,14 @@ impl Keyring {
         self.keys.iter().map(ClusterKey::id)
     }
 
-    /// The key that will encrypt secrets once every replica has it.
+    /// The key that will encrypt secrets once every controller has it.
     pub fn newest(&self) -> &ClusterKey {
         self.keys.last().expect("a keyring is never empty")
     }
 
     /// The one that new secrets are sealed with now. `chosen` is the state's
     /// ([`asterism_model::NetworkState::secrets_key`]); as long as none was chosen it is the oldest, which
-    /// the other replicas have had all along.
+    /// the other controllers have had all along.
     ///
     /// # Errors
     /// The chosen one is not here.

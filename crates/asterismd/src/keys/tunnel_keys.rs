@@ -25,7 +25,7 @@ pub fn new_secret(key: &ClusterKey) -> Result<SealedSecret, SecretError> {
 /// The cluster's secret, sealed and open.
 ///
 /// # Errors
-/// This replica can't open it.
+/// This controller can't open it.
 pub fn open_secret<'a>(
     state: &'a NetworkState,
     keys: Option<&Keyring>,
@@ -43,7 +43,7 @@ pub fn open_secret<'a>(
 /// The keys of the carriers that a diff writes.
 ///
 /// # Errors
-/// This replica can't derive the keys; the text appears in the host's status.
+/// This controller can't derive the keys; the text appears in the host's status.
 pub fn secrets_for(
     diff: &HostDiff,
     state: &NetworkState,

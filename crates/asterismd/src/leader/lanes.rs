@@ -22,9 +22,9 @@ use tracing::{Instrument, debug, info, info_span, warn};
 use super::{NoAnswer, SESSION_PANICKED};
 use crate::{
     base::{clock::Clock, counters::Counters},
+    controller::traces::Step,
     keys::credentials::HostIdentity,
     pools::{HostTrust, trust_of_host},
-    replica::traces::Step,
 };
 
 /// How many orders may wait for one host. The reconciler has one in progress, and one more after it gave up

@@ -1,4 +1,4 @@
-//! The leader's loop. While this replica leads, it claims an epoch, passes events to the reconciler, and
+//! The leader's loop. While this controller leads, it claims an epoch, passes events to the reconciler, and
 //! carries out the reconciler's actions.
 //!
 //! One task owns the reconciler. It never waits for a host or for the log: everything slow runs in its own
@@ -46,13 +46,13 @@ pub use view::{LeaderView, LeaderWatch, LeadingView, PoolHealth};
 use crate::{
     base::{clock::Clock, counters::Counters},
     config::FirewallConfig,
+    controller::traces::Traces,
     keys::{
         credentials::{CredentialState, Credentials},
         tunnel_keys::secrets_for,
     },
     leader::firewall::Firewalls,
     pools::PoolAccess,
-    replica::traces::Traces,
 };
 use lanes::Lanes;
 use openflow::Switchboard;
@@ -84,7 +84,7 @@ pub struct Context {
     pub clock: Clock,
     pub counters: Counters,
     pub traces: Traces,
-    /// For operators; empty while this replica does not lead.
+    /// For operators; empty while this controller does not lead.
     pub view: watch::Sender<Arc<LeaderView>>,
     pub stopped: watch::Receiver<bool>,
     /// For connections to hosts and pools.
@@ -101,12 +101,12 @@ pub struct Context {
 const SESSION_PANICKED: &str =
     "internal error: its session has failed; see the leader's log, and restart that controller";
 
-/// Leads whenever this replica is elected, until it is stopped.
+/// Leads whenever this controller is elected, until it is stopped.
 pub async fn run(mut context: Context) {
     let mut leadership = context.replica.watch_leadership();
     loop {
         let elected = async {
-            // An error means that the replica has ended; then only `stopped` ends this loop.
+            // An error means that the controller has ended; then only `stopped` ends this loop.
             if leadership.wait_for(|leadership| leadership.is_leader).await.is_err() {
                 std::future::pending::<()>().await;
             }
@@ -224,7 +224,7 @@ async fn lead(context: &mut Context) {
     info!(epoch, reason, "leadership ended");
 }
 
-/// `None` if this replica cannot lead now: another one does, there is no quorum, or the cluster is not
+/// `None` if this controller cannot lead now: another one does, there is no quorum, or the cluster is not
 /// initialised.
 async fn claim_epoch(context: &Context) -> Option<u64> {
     context.clock.compared(CLOCKS_DEADLINE).await;

@@ -16,7 +16,7 @@ use asterism_planner::{Event, Tick};
 use asterism_recording::{Header, Recorder};
 use tracing::{info, warn};
 
-use crate::replica::backups::stamp;
+use crate::controller::backups::stamp;
 
 /// How many lines may wait for the disk.
 const WAITING: usize = 4096;

@@ -26,13 +26,13 @@ use super::{
 };
 use crate::leader::firewall::FirewallView;
 
-/// The newest [`LeaderView`] of this replica.
+/// The newest [`LeaderView`] of this controller.
 pub type LeaderWatch = watch::Receiver<Arc<LeaderView>>;
 
 /// The leader's knowledge at one moment. It is never replicated.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeaderView {
-    /// `None` while this replica does not lead.
+    /// `None` while this controller does not lead.
     pub leading: Option<LeadingView>,
 }
 

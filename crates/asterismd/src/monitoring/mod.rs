@@ -1,4 +1,4 @@
-//! Observes the cluster and tells others: status, metrics, alarms and webhooks. It also finds a replica
+//! Observes the cluster and tells others: status, metrics, alarms and webhooks. It also finds a controller
 //! whose state differs, and a leader that reaches too few hosts.
 
 pub mod agreement;

@@ -1,4 +1,4 @@
-//! This replica's access to XCP-ng pools: passwords, certificates and error messages.
+//! This controller's access to XCP-ng pools: passwords, certificates and error messages.
 //!
 //! [`PoolAccess`] builds the XAPI client's configuration from the state and this node's files. [`survey`]
 //! examines a pool once, [`preflight`] evaluates the result, and `problem` explains failures to operators.
@@ -43,7 +43,7 @@ pub struct PoolAccess {
 
 #[derive(Debug)]
 struct Own {
-    /// Open the pools' passwords; the same on all replicas.
+    /// Open the pools' passwords; the same on all controllers.
     keys: Option<Keyring>,
     /// The client certificate for hosts, which their OVSDBs require.
     identity: Option<HostIdentity>,

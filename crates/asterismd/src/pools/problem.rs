@@ -7,7 +7,7 @@ use asterism_xapi::XapiError;
 /// How an operator sees a host's certificate at the host.
 const COMPARE: &str = "openssl x509 -in /etc/xensource/xapi-ssl.pem -noout -fingerprint -sha256";
 
-/// The error if this replica has no cluster key.
+/// The error if this controller has no cluster key.
 pub fn no_cluster_key() -> ApiError {
     ApiError::Pool {
         reason: Reason::NoClusterKey,

@@ -1,4 +1,4 @@
-//! Serves the HTTP API on the replica's port.
+//! Serves the HTTP API on the controller's port.
 //!
 //! This layer lies outside the gate. It turns an HTTP request into gRPC calls that carry the certificate and
 //! address of the request's connection, so the gate and the services treat them like any other calls.

@@ -1,4 +1,4 @@
-//! The one port of a replica: consensus, the admin service, the HTTP API, health and reflection, under
+//! The one port of a controller: consensus, the admin service, the HTTP API, health and reflection, under
 //! mutual TLS.
 
 mod http_api;
@@ -20,6 +20,7 @@ use crate::{
     admin::{AdminService, Handles},
     base::{clock::Clock, consensus::Consensus, counters::Counters, peers::PeerClients},
     config::{Config, Limits},
+    controller::{ports::Listeners, traces::Traces, vitals::Vitals},
     keys::credentials::CredentialState,
     leader::LeaderWatch,
     monitoring::{
@@ -29,14 +30,13 @@ use crate::{
         status::{Digests, LocalStatus, Statuses, isolation::Isolation},
         webhooks::Courier,
     },
-    replica::{ports::Listeners, traces::Traces, vitals::Vitals},
     server::http_api::HttpApi,
 };
 
 /// A connection that is silent for twice this is closed: half-open ones must not pile up.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
 
-/// What the server uses of the rest of the replica.
+/// What the server uses of the rest of the controller.
 pub struct Parts {
     pub replica: Replica,
     pub clock: Clock,
@@ -47,11 +47,11 @@ pub struct Parts {
     pub traces: Traces,
     pub vitals: Vitals,
     pub checker: Checker,
-    /// Receives the result of each comparison of the replicas.
+    /// Receives the result of each comparison of the controllers.
     pub compared: watch::Sender<Compared>,
 }
 
-/// The server's task, the task that ends if this replica's state diverges, and the one that checks reach.
+/// The server's task, the task that ends if this controller's state diverges, and the one that checks reach.
 pub struct Serving<S, A> {
     pub server: S,
     pub agreement: A,
@@ -149,7 +149,7 @@ pub async fn serve(
     let (admin, timer, recorder) = AdminService::new(config, handles);
     alarms.spawn(recorder.run());
     alarms.spawn(admin.raise_to_floor());
-    // Only metrics and traces depend on it, so the replica continues after its panic.
+    // Only metrics and traces depend on it, so the controller continues after its panic.
     let measuring = tokio::spawn(timer.run(stopped.clone()));
     let measuring =
         async { measuring.await.inspect_err(|failed| error!(%failed, "changes are no longer measured")) };
@@ -207,7 +207,7 @@ pub async fn serve(
     Ok(Serving { server, agreement, scout })
 }
 
-/// Never ends. No network depends on these tasks, so the replica continues without them.
+/// Never ends. No network depends on these tasks, so the controller continues without them.
 async fn log_panics(alarms: &mut JoinSet<()>) {
     while let Some(Err(failed)) = alarms.join_next().await {
         error!(%failed, "a task for alarms or for the feature level has failed");

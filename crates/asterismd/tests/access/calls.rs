@@ -46,7 +46,7 @@ pub async fn ask(
     timeout(TIMEOUT, call).await.expect("an answer or a refusal")
 }
 
-/// Whether the answer came from a replica rather than from the transport.
+/// Whether the answer came from a controller rather than from the transport.
 pub fn was_answered(answer: &Result<(), Status>) -> bool {
     let is_transports =
         |code| [Code::Unavailable, Code::Unknown, Code::Cancelled, Code::Internal].contains(&code);

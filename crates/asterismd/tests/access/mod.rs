@@ -1,4 +1,4 @@
-//! Tests authentication, roles, the audit trail and certificate reloads, with TLS replicas on loopback.
+//! Tests authentication, roles, the audit trail and certificate reloads, with TLS controllers on loopback.
 
 mod calls;
 mod configuration;
@@ -49,7 +49,7 @@ async fn trail(cluster: &Cluster) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_role_does_what_it_may_on_every_replica_and_the_trail_names_it() {
+async fn each_role_does_what_it_may_on_every_controller_and_the_trail_names_it() {
     let mut cluster = Cluster::start(3, "").await;
     cluster.issue("victor", AccessRole::Viewer);
     cluster.issue("olga", AccessRole::Operator);
@@ -92,7 +92,7 @@ async fn each_role_does_what_it_may_on_every_replica_and_the_trail_names_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_may_call_replicas_and_forward_but_not_act_as_a_user() {
+async fn a_node_may_call_controllers_and_forward_but_not_act_as_a_user() {
     let cluster = Cluster::start(1, "").await;
     let (at, ca, node) = (cluster.addresses[&1], cluster.ca(), cluster.pair("node1"));
     assert!(ask(at, &ca, Some(&node), STATUS, |_| {}).await.is_ok());
@@ -218,7 +218,7 @@ async fn another_authority_takes_over_without_a_restart() {
     let mut admin = client(&both, &new_admin, &[cluster.addresses[&1]]);
     until("what does not fit is reported", async || {
         let status = admin.call(v1::GetClusterStatusRequest { local: true, diagnosis: None }).await?;
-        let reported = format!("{:?}", status.replicas);
+        let reported = format!("{:?}", status.controllers);
         require(reported.contains("tls.key") && reported.contains("not in use"), reported)
     })
     .await;
@@ -238,20 +238,24 @@ async fn another_authority_takes_over_without_a_restart() {
         })
         .await;
     }
-    // The replicas speak with one another by the new certificates: followers pass on, and a majority commits.
+    // The controllers speak with one another by the new certificates: followers pass on, and a majority
+    // commits.
     for (number, at) in cluster.addresses.values().enumerate() {
         let mut admin = client(&new_ca, &new_admin, &[*at]);
         until("changes are committed", async || admin.call(add_pool(&format!("p{number}"))).await.map(drop))
             .await;
     }
     let mut admin = client(&new_ca, &new_admin, &all(&cluster));
-    let is_well = |it: &v1::Replica| it.reachable().is_some_and(|it| it.certificate_alarms.is_empty());
+    let is_well = |it: &v1::Controller| it.reachable().is_some_and(|it| it.certificate_alarms.is_empty());
     let status = until("all controllers answer one another, and none has a complaint", async || {
         let status = admin.call(v1::GetClusterStatusRequest::default()).await?;
-        require(status.replicas.iter().all(is_well), format!("{status:?}")).map(|()| status)
+        require(status.controllers.iter().all(is_well), format!("{status:?}")).map(|()| status)
     })
     .await;
-    assert!(status.replicas.iter().all(|it| it.reachable().unwrap().certificate_ends_ms > 0), "{status:?}");
+    assert!(
+        status.controllers.iter().all(|it| it.reachable().unwrap().certificate_ends_ms > 0),
+        "{status:?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

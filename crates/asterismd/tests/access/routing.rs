@@ -1,4 +1,4 @@
-//! Which replica answers a call that a follower receives.
+//! Which controller answers a call that a follower receives.
 
 use asterism_api::{FORWARDED, Failure, Reason, v1};
 use asterism_rig::{Cluster, until};

@@ -1,4 +1,4 @@
-//! Tests the daemon's interfaces to its supervisor, Prometheus and other replicas.
+//! Tests the daemon's interfaces to its supervisor, Prometheus and other controllers.
 
 mod dev;
 mod traces;
@@ -12,7 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use asterism_api::v1::{self, replica::Status};
+use asterism_api::v1::{self, controller::Status};
 use asterism_rig::{Cluster, TIMEOUT, add_pool, ports, until};
 use nix::{fcntl::OFlag, sys::stat::Mode, unistd::mkfifo};
 
@@ -64,12 +64,12 @@ async fn a_supervisor_gets_ready_watchdog_and_stopping_notifications() {
 
 /// As on a disk that does not answer: no thread that waits for it can be ended.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_replica_ends_in_time_while_a_file_hangs() {
+async fn a_controller_ends_in_time_while_a_file_hangs() {
     let mut cluster = Cluster::start(1, "").await;
     let ca = cluster.dir().join("ca.pem");
     fs::remove_file(&ca).unwrap();
     mkfifo(&ca, Mode::S_IRUSR | Mode::S_IWUSR).unwrap();
-    // This succeeds when the replica checks its certificates. Its read then blocks for ever.
+    // This succeeds when the controller checks its certificates. Its read then blocks for ever.
     let _never_written = until("the controller to read it", async || {
         let mut options = fs::File::options();
         options.write(true).custom_flags(OFlag::O_NONBLOCK.bits());
@@ -82,15 +82,17 @@ async fn a_replica_ends_in_time_while_a_file_hangs() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_replica_whose_state_differs_ends_and_does_not_come_back() {
+async fn a_controller_whose_state_differs_ends_and_does_not_come_back() {
     let mut cluster = Cluster::start(3, "raft.snapshot_every = 100").await;
     // Enough entries for a snapshot, in which the fault is planted.
     for number in 0..130 {
         cluster.call(add_pool(&format!("pool{number}"))).await.unwrap();
     }
-    let has_snapshot = |status: &v1::ClusterStatus| matches!(&status.replicas[2].status, Some(Status::Reachable(third)) if third.snapshot_index > 0);
+    let has_snapshot = |status: &v1::ClusterStatus| matches!(&status.controllers[2].status, Some(Status::Reachable(third)) if third.snapshot_index > 0);
     let status = cluster.status_where("a snapshot of controller 3", has_snapshot).await;
-    assert!(matches!(&status.replicas[0].status, Some(Status::Reachable(first)) if first.digests.len() < 40));
+    assert!(
+        matches!(&status.controllers[0].status, Some(Status::Reachable(first)) if first.digests.len() < 40)
+    );
     assert!(cluster.terminate(3).await.success());
     corrupt_snapshots(&cluster.data_dir(3).join("snapshots"));
 
@@ -105,12 +107,12 @@ async fn a_replica_whose_state_differs_ends_and_does_not_come_back() {
     let probed = cluster.client.call(v1::ProbeRequest {}).await.unwrap();
     assert!(probed.node != 3);
     let all = cluster.client.call(v1::GetClusterStatusRequest::default()).await.unwrap();
-    let answering = all.replicas.iter().filter(|it| matches!(it.status, Some(Status::Reachable(_))));
+    let answering = all.controllers.iter().filter(|it| matches!(it.status, Some(Status::Reachable(_))));
     assert_eq!(answering.count(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_configuration_is_checked_beside_the_replica_that_runs_with_it() {
+async fn a_configuration_is_checked_beside_the_controller_that_runs_with_it() {
     let (metrics, settings) = with_metrics();
     let mut cluster = Cluster::prepare(&[1], &settings);
     let (is_valid, reported) = check(&cluster);

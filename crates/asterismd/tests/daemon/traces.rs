@@ -67,7 +67,7 @@ async fn a_change_is_one_trace_from_the_request_to_the_rows_of_each_host() {
         if metrics.contains(measured) { Ok(()) } else { Err(metrics) }
     })
     .await;
-    // Without switches the tunnels never come up: the trace ends with the replica, which sends all that is
+    // Without switches the tunnels never come up: the trace ends with the controller, which sends all that is
     // left.
     assert!(cluster.terminate(1).await.success());
 

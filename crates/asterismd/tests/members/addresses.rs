@@ -1,4 +1,4 @@
-//! Replicas that come back at other addresses keep their ids.
+//! Controllers that come back at other addresses keep their ids.
 
 use asterism_api::v1;
 use asterism_rig::{Cluster, ports};
@@ -26,7 +26,7 @@ async fn all_members_move_at_once_and_one_knows_where_the_others_are() {
     nodes.add_pool("more").await;
 }
 
-/// Restarts replicas at other addresses. The configurations of `with_peers` say where all others are.
+/// Restarts controllers at other addresses. The configurations of `with_peers` say where all others are.
 fn relocate(nodes: &mut Cluster, moving: &[u64], with_peers: &[u64]) {
     moving.iter().for_each(|node| nodes.kill(*node));
     nodes.addresses.extend(moving.iter().copied().zip(ports::free(moving.len())));
@@ -38,11 +38,11 @@ fn relocate(nodes: &mut Cluster, moving: &[u64], with_peers: &[u64]) {
     }
 }
 
-/// Waits until each replica reaches all at their current addresses.
+/// Waits until each controller reaches all at their current addresses.
 async fn addresses_follow(nodes: &mut Cluster) {
     let expected: Vec<String> = nodes.addresses.values().map(ToString::to_string).collect();
     let fits = |status: &v1::ClusterStatus| {
-        let known = status.replicas.iter().filter(|it| it.reachable().is_some()).map(|it| &it.address);
+        let known = status.controllers.iter().filter(|it| it.reachable().is_some()).map(|it| &it.address);
         status.leader.is_some() && known.eq(&expected)
     };
     for asked in 1..=3 {

@@ -1,4 +1,4 @@
-//! Tests membership changes and snapshots with real replicas on loopback.
+//! Tests membership changes and snapshots with real controllers on loopback.
 
 mod addresses;
 mod renewal;
@@ -9,7 +9,7 @@ use std::{fs, path::Path, process::Command, sync::Arc};
 
 use asterism_api::{
     Failure,
-    client::RestoreSnapshot,
+    client::RestoreBackup,
     v1::{self, change_members_request::Change},
 };
 use asterism_model::{apply::timeline::EPOCHS_PER_TIMELINE, backup::Backup};
@@ -25,8 +25,8 @@ async fn change(nodes: &mut Cluster, change: Change) -> Result<v1::ChangeMembers
 
 async fn voters_are(nodes: &mut Cluster, expected: &[u64]) {
     let fits = |status: &v1::ClusterStatus| {
-        let voters = status.replicas.iter().filter(|replica| replica.is_voter);
-        voters.map(|replica| &replica.node).eq(expected) && status.invited.is_empty()
+        let voters = status.controllers.iter().filter(|controller| controller.is_voter);
+        voters.map(|controller| &controller.node).eq(expected) && status.invited.is_empty()
     };
     nodes.status_where(&format!("the voters are {expected:?}"), fits).await;
     nodes.ask(expected);
@@ -57,8 +57,10 @@ async fn one_node_grows_to_three_and_a_majority_is_never_given_away() {
     nodes.kill(3);
     nodes
         .status_where("controller 3 is silent", |status| {
-            let dead = status.replicas.iter().find(|replica| replica.node == 3);
-            dead.is_some_and(|replica| matches!(replica.status, Some(v1::replica::Status::Unreachable(_))))
+            let dead = status.controllers.iter().find(|controller| controller.node == 3);
+            dead.is_some_and(|controller| {
+                matches!(controller.status, Some(v1::controller::Status::Unreachable(_)))
+            })
         })
         .await;
     let leader = nodes.leader().await;
@@ -108,11 +110,11 @@ async fn a_drained_leader_gives_leadership_away_and_does_not_get_it_back() {
 }
 
 #[tokio::test]
-async fn a_snapshot_is_kept_restored_and_begins_new_replicas() {
+async fn a_snapshot_is_kept_restored_and_begins_new_controllers() {
     let mut nodes = Cluster::waiting(&[1, 4], "snapshots.every = \"200ms\"");
     nodes.initialise(&[1]).await;
     nodes.add_pool("kept").await;
-    let file = nodes.call(v1::SaveSnapshotRequest::default()).await.unwrap().content;
+    let file = nodes.call(v1::SaveBackupRequest::default()).await.unwrap().content;
     let backup = Backup::decode(&file).unwrap();
     assert_eq!((backup.head.pools, backup.head.members.len()), (1, 1));
     until_true("the controller keeps a snapshot by itself", || {
@@ -122,7 +124,7 @@ async fn a_snapshot_is_kept_restored_and_begins_new_replicas() {
     .await;
 
     nodes.add_pool("later").await;
-    nodes.call(RestoreSnapshot(Arc::from(file.clone()))).await.unwrap();
+    nodes.call(RestoreBackup(Arc::from(file.clone()))).await.unwrap();
     assert_eq!(nodes.pools().await, ["kept"]);
     let status =
         nodes.status_where("the node leads again", |status| epoch(status) > EPOCHS_PER_TIMELINE).await;
@@ -130,14 +132,14 @@ async fn a_snapshot_is_kept_restored_and_begins_new_replicas() {
 
     let mut damaged = file.clone();
     damaged[40] ^= 1;
-    let refused = nodes.call(RestoreSnapshot(Arc::from(damaged))).await.unwrap_err();
+    let refused = nodes.call(RestoreBackup(Arc::from(damaged))).await.unwrap_err();
     assert!(refused.message.contains("its checksum does not match"), "{refused}");
 
     // All is lost but the file.
     nodes.kill(1);
     nodes.ask(&[4]);
     nodes.initialise_as(&backup.head.cluster.id.to_string(), &[4]).await;
-    nodes.call(RestoreSnapshot(Arc::from(file))).await.unwrap();
+    nodes.call(RestoreBackup(Arc::from(file))).await.unwrap();
     assert_eq!(nodes.pools().await, ["kept"]);
     nodes.status_where("it leads the new timeline", |status| epoch(status) > EPOCHS_PER_TIMELINE).await;
     let lost = Change::Add(add(&nodes, 1));
@@ -146,5 +148,5 @@ async fn a_snapshot_is_kept_restored_and_begins_new_replicas() {
 }
 
 fn epoch(status: &v1::ClusterStatus) -> u64 {
-    status.replicas.iter().filter_map(|replica| Some(replica.reachable()?.epoch)).max().unwrap_or(0)
+    status.controllers.iter().filter_map(|controller| Some(controller.reachable()?.epoch)).max().unwrap_or(0)
 }

@@ -29,12 +29,12 @@ async fn all_take_part(nodes: &mut Cluster) {
     nodes
         .status_where("all three take part", |status| {
             let applied =
-                Vec::from_iter(status.replicas.iter().map(|it| Some(it.reachable()?.applied_index)));
-            let is_voter = |replica: &v1::Replica| replica.is_voter && replica.refused.is_empty();
+                Vec::from_iter(status.controllers.iter().map(|it| Some(it.reachable()?.applied_index)));
+            let is_voter = |controller: &v1::Controller| controller.is_voter && controller.refused.is_empty();
             status.invited.is_empty()
                 && applied.len() == 3
                 && applied.iter().all(|index| index.is_some() && *index == applied[0])
-                && status.replicas.iter().all(is_voter)
+                && status.controllers.iter().all(is_voter)
         })
         .await;
 }
@@ -74,7 +74,7 @@ async fn of_two_processes_on_copies_of_one_disk_one_takes_part_until_the_other_i
     nodes.configure(COPY, 3, ports::free(1)[0], "");
     nodes.spawn(COPY);
     nodes.add_pool("a").await;
-    nodes.log_has(COPY, "replica started").await;
+    nodes.log_has(COPY, "controller started").await;
     tokio::time::sleep(std::time::Duration::from_secs(1)).await;
     nodes.spawn(3);
     nodes.log_has(3, "this controller's data directory has lost data").await;
@@ -106,10 +106,13 @@ async fn entries_acknowledged_by_a_reverted_member_survive_the_stop_of_the_other
     nodes.spawn(3);
     nodes.log_has(3, "this controller's data directory has lost data").await;
     nodes.ask(&[2]);
-    let is_refused = |status: &v1::ClusterStatus| status.replicas.iter().any(|it| !it.refused.is_empty());
+    let is_refused = |status: &v1::ClusterStatus| status.controllers.iter().any(|it| !it.refused.is_empty());
     let status = nodes.status_where("it is refused", is_refused).await;
-    let leads =
-        status.replicas.iter().filter_map(v1::Replica::reachable).any(|it| it.role() == v1::Role::Leader);
+    let leads = status
+        .controllers
+        .iter()
+        .filter_map(v1::Controller::reachable)
+        .any(|it| it.role() == v1::Role::Leader);
     assert!(!leads, "{status:?}");
 
     nodes.spawn(1);

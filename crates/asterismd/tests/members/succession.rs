@@ -20,7 +20,7 @@ async fn a_leader_whose_address_refuses_connections_is_replaced_at_once() {
 }
 
 #[tokio::test]
-async fn a_replica_takes_over_right_after_its_restart() {
+async fn a_controller_takes_over_right_after_its_restart() {
     transfer_after_restarts(5).await;
 }
 

@@ -76,9 +76,9 @@ async fn grow_and_finalize(nodes: &mut Cluster) {
 
 async fn agree_at(nodes: &mut Cluster, level: FeatureLevel) {
     let agree = |status: &v1::ClusterStatus| {
-        let digests = status.replicas.iter().filter_map(|replica| match replica.status.as_ref()? {
-            v1::replica::Status::Reachable(known) => Some(&known.digest),
-            v1::replica::Status::Unreachable(_) => None,
+        let digests = status.controllers.iter().filter_map(|replica| match replica.status.as_ref()? {
+            v1::controller::Status::Reachable(known) => Some(&known.digest),
+            v1::controller::Status::Unreachable(_) => None,
         });
         status.feature_level == level.number()
             && matches!(Vec::from_iter(digests)[..], [one, other] if one == other)

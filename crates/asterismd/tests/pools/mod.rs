@@ -1,4 +1,4 @@
-//! XAPI pools, from an operator's request to what is stored: a replica as a process against
+//! XAPI pools, from an operator's request to what is stored: a controller as a process against
 //! simulated pools.
 
 mod gateways;
@@ -29,7 +29,7 @@ use asterism_rig::{
 };
 use asterism_xapi_sim::{Effect, Failure as Denial, Fault, InterfaceSpec, RecordingAgent, Simulator, Value};
 
-/// One replica that logs all that it can.
+/// One controller that logs all that it can.
 async fn start() -> Cluster {
     Cluster::start(1, &format!("{SETTINGS}log.level = \"trace,openraft=error\"")).await
 }
@@ -44,11 +44,11 @@ fn has_written(path: &Path, text: &str) -> Option<PathBuf> {
     }
 }
 
-/// Waits until the replica has so many cluster keys.
+/// Waits until the controller has so many cluster keys.
 async fn keys(replica: &mut Cluster, count: usize) -> Vec<String> {
-    let keys = |status: &v1::ClusterStatus| match &status.replicas[0].status {
-        Some(v1::replica::Status::Reachable(status)) => status.secrets_keys.clone(),
-        Some(v1::replica::Status::Unreachable(_)) | None => Vec::new(),
+    let keys = |status: &v1::ClusterStatus| match &status.controllers[0].status {
+        Some(v1::controller::Status::Reachable(status)) => status.secrets_keys.clone(),
+        Some(v1::controller::Status::Unreachable(_)) | None => Vec::new(),
     };
     keys(&replica.status_where("the keys are loaded", |status| keys(status).len() == count).await)
 }
@@ -292,7 +292,7 @@ fn over(transport: &str) -> BTreeMap<Name, PoolAttachmentSpec> {
     [("xcp".parse().unwrap(), attachment)].into()
 }
 
-/// A replica with the pool `xcp`, whose hosts it knows.
+/// A controller with the pool `xcp`, whose hosts it knows.
 async fn with_pool(pool: &Simulator) -> Cluster {
     let mut replica = start().await;
     replica.add_xapi_pool("xcp", pool).await;

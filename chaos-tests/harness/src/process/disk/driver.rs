@@ -22,7 +22,7 @@ use super::{
 const AT_ONCE: Duration = Duration::ZERO;
 const FIRST: Generation = Generation(0);
 const BLOCK: u32 = 4096;
-/// Far more than a replica of a small cluster needs.
+/// Far more than a controller of a small cluster needs.
 const BLOCKS: u64 = (4 << 30) / BLOCK as u64;
 
 pub(super) struct Driver(pub Arc<Shared>);

@@ -1,4 +1,4 @@
-//! An in-memory FUSE disk for one replica. It can lose power, fill up, slow down, fail and skip syncs.
+//! An in-memory FUSE disk for one controller. It can lose power, fill up, slow down, fail and skip syncs.
 //!
 //! Writes are visible at once, but a power cut may lose those that were not synced.
 

@@ -75,7 +75,7 @@ pub(in super::super) fn replace(world: &mut World, old: u8, new: u8) -> Result<(
 fn find_out(world: &mut World, old: u8, new: u8) -> Result<()> {
     for _ in 0..ASKED_MAX {
         if let Ok(status) = world.ask(GetClusterStatusRequest::default()) {
-            let listed = status.replicas.iter().map(|replica| replica.node);
+            let listed = status.controllers.iter().map(|controller| controller.node);
             let invited = status.invited.iter().map(|invited| invited.node);
             if listed.chain(invited).any(|node| node == u64::from(new)) {
                 return retire(world, old, new);

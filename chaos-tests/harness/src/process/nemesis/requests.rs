@@ -1,6 +1,6 @@
 //! An administrator's requests that arrive among the faults.
 
-use asterism_api::v1::{Consistency, SaveSnapshotRequest, TransferLeadershipRequest};
+use asterism_api::v1::{Consistency, SaveBackupRequest, TransferLeadershipRequest};
 use asterism_lab::Result;
 use asterism_model::backup::Backup;
 
@@ -93,7 +93,7 @@ pub(super) const SNAPSHOT: Nemesis = Nemesis {
 };
 
 fn back_up(world: &mut World, _: &mut Rng) -> Result<Injected> {
-    let file = match world.ask(SaveSnapshotRequest { consistency: Consistency::Linearizable.into() }) {
+    let file = match world.ask(SaveBackupRequest { consistency: Consistency::Linearizable.into() }) {
         Ok(file) => file,
         Err((_, why)) => return Ok(Injected::Skipped(why)),
     };

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use asterism_api::v1::{GetClusterStatusRequest, replica};
+use asterism_api::v1::{GetClusterStatusRequest, controller};
 use asterism_lab::{Loss, Result, Underlay, wait};
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
@@ -23,7 +23,7 @@ const HANGS_MS: (u64, u64) = (3_500, 5_000);
 /// Time limit for catching up after a restart, with a margin for a debug build on a busy machine.
 const FOLLOWS: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// Entries that may be in flight while the replicas are queried.
+/// Entries that may be in flight while the controllers are queried.
 const LAG: u64 = 20;
 /// Timeout of one request.
 const ANSWER: Duration = Duration::from_secs(3);
@@ -67,14 +67,15 @@ fn follows(world: &World, node: u8) -> std::result::Result<(), String> {
     let request = GetClusterStatusRequest::default();
     let status = world.query(request, ANSWER)?;
     let applied = |is_it: bool| {
-        let of = status.replicas.iter().filter(move |replica| (replica.node == u64::from(node)) == is_it);
-        let reached = of.filter_map(|replica| match &replica.status {
-            Some(replica::Status::Reachable(status)) => Some(status.applied_index),
-            Some(replica::Status::Unreachable(_)) | None => None,
+        let of =
+            status.controllers.iter().filter(move |controller| (controller.node == u64::from(node)) == is_it);
+        let reached = of.filter_map(|controller| match &controller.status {
+            Some(controller::Status::Reachable(status)) => Some(status.applied_index),
+            Some(controller::Status::Unreachable(_)) | None => None,
         });
         reached.max()
     };
-    let own = status.replicas.iter().find(|replica| replica.node == u64::from(node));
+    let own = status.controllers.iter().find(|controller| controller.node == u64::from(node));
     if !own.is_some_and(|own| own.is_voter && own.refused.is_empty()) {
         return Err(format!("it does not vote: {:?}", own.map(|own| &own.refused)));
     }

@@ -4,7 +4,7 @@ use std::{fs, io, path::Path};
 
 use super::super::world::World;
 
-/// A replica's data in a laboratory: a snapshot each hundred entries, the log since the one before, and
+/// A controller's data in a laboratory: a snapshot each hundred entries, the log since the one before, and
 /// RocksDB's own files.
 const DISK_MAX: u64 = 256 << 20;
 

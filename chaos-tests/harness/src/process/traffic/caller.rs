@@ -107,7 +107,7 @@ impl Caller {
         (Written::Unknown, CallOutcome::Unknown)
     }
 
-    /// Reads; `None` if no replica answered.
+    /// Reads; `None` if no controller answered.
     pub async fn read<R: Unary>(&mut self, what: &str, request: R) -> Option<(R::Answer, Moment, Moment)> {
         let begun = self.record.now();
         let answer = self.client.call(request).await;
@@ -120,7 +120,7 @@ impl Caller {
         Some((answer.ok()?, begun, ended))
     }
 
-    /// Reads from one specific replica.
+    /// Reads from one specific controller.
     pub async fn read_of<R: Unary>(&self, node: u8, request: R) -> Option<(R::Answer, Moment, Moment)> {
         let begun = self.record.now();
         let answer = self.client_pool.client(&[node], TIMEOUT).call(request).await.ok()?;

@@ -1,4 +1,4 @@
-//! Follows the cluster's event stream and switches replicas on failure.
+//! Follows the cluster's event stream and switches controllers on failure.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,7 +13,7 @@ use super::super::record::Record;
 
 /// Interval between checks of the stop flag.
 const EACH: Duration = Duration::from_millis(200);
-/// For finding a replica that answers.
+/// For finding a controller that answers.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) async fn listen(mut client: Client, record: Arc<Record>, ending: Ending) {

@@ -1,4 +1,4 @@
-//! The client workload: operators, a watcher per replica, two event listeners, `verify` and waits. All use
+//! The client workload: operators, a watcher per controller, two event listeners, `verify` and waits. All use
 //! the real client in the operator's namespace.
 
 mod caller;
@@ -47,7 +47,7 @@ pub(super) struct Traffic {
 }
 
 impl Traffic {
-    /// `stale` lists replicas that operators read without the leader. It is empty except in the self-test.
+    /// `stale` lists controllers that operators read without the leader. It is empty except in the self-test.
     ///
     /// # Errors
     /// When no thread can be started.

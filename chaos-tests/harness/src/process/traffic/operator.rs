@@ -23,7 +23,7 @@ pub(super) struct Operator {
     caller: Caller,
     number: u8,
     rng: Rng,
-    /// Replicas to read instead of the leader. Empty except in the self-test.
+    /// Controllers to read instead of the leader. Empty except in the self-test.
     stale: Vec<u8>,
     /// Pools whose creation was acknowledged.
     own: VecDeque<String>,

@@ -11,7 +11,7 @@ pub(in crate::process) struct Roles {
     /// The log index of `topologies`.
     pub index: u64,
     pub topologies: Vec<Topology>,
-    /// When a replica last had no newer state.
+    /// When a controller last had no newer state.
     pub confirmed_ms: u64,
     /// One that still lasts ends at `u64::MAX`.
     pub crossings: Vec<Crossing>,
@@ -19,7 +19,7 @@ pub(in crate::process) struct Roles {
 }
 
 impl Roles {
-    /// Takes the topologies of a replica, unless newer ones are known.
+    /// Takes the topologies of a controller, unless newer ones are known.
     pub fn see(&mut self, index: u64, mut topologies: Vec<Topology>, now_ms: u64) {
         if index <= self.index {
             return;

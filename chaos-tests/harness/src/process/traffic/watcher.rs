@@ -1,17 +1,17 @@
-//! Polls one replica's role, state digest and topologies five times a second.
+//! Polls one controller's role, state digest and topologies five times a second.
 
 use std::{sync::Arc, time::Duration};
 
 use asterism_api::{
     Client,
-    v1::{Consistency, GetClusterStatusRequest, GetTopologyRequest, ReplicaStatus, Role, replica},
+    v1::{Consistency, ControllerStatus, GetClusterStatusRequest, GetTopologyRequest, Role, controller},
 };
 use asterism_lab::Ending;
 
 use super::super::{client_pool::ClientPool, record::Record};
 
 const EACH: Duration = Duration::from_millis(200);
-/// A slower replica is skipped in this round.
+/// A slower controller is skipped in this round.
 const TIMEOUT: Duration = Duration::from_millis(500);
 
 pub(super) struct Watcher {
@@ -43,8 +43,11 @@ impl Watcher {
             if let Ok(answer) =
                 self.client.call(GetClusterStatusRequest { local: true, diagnosis: None }).await
             {
-                let own = answer.replicas.into_iter().find(|replica| replica.node == u64::from(self.node));
-                if let Some(replica::Status::Reachable(status)) = own.and_then(|replica| replica.status) {
+                let own =
+                    answer.controllers.into_iter().find(|controller| controller.node == u64::from(self.node));
+                if let Some(controller::Status::Reachable(status)) =
+                    own.and_then(|controller| controller.status)
+                {
                     self.see(status);
                     self.follow_roles().await;
                 }
@@ -53,7 +56,7 @@ impl Watcher {
         }
     }
 
-    /// Reads the topologies, unless another replica has shown them at this index or a later one.
+    /// Reads the topologies, unless another controller has shown them at this index or a later one.
     async fn follow_roles(&mut self) {
         let (applied, known) = (self.last.1, self.record.seen().roles.index);
         if applied == known {
@@ -68,7 +71,7 @@ impl Watcher {
         }
     }
 
-    fn see(&mut self, status: ReplicaStatus) {
+    fn see(&mut self, status: ControllerStatus) {
         let at_ms = self.record.now_ms();
         let role = match status.role() {
             Role::Leader => "leader",

@@ -330,8 +330,8 @@ pub fn operation() -> impl Strategy<Value = Operation> {
         8 => (host_ref(), host_change()).prop_map(|(host, change)| Operation::UpdateHost { host, change }),
         3 => (host_ref(), host_ref()).prop_map(|(host, other)| Operation::RenameHost { host, to: other.host }),
         2 => (pool_name(), one_of(&["pa", "pd", "pz"])).prop_map(|(pool, to)| Operation::RenamePool { pool, to }),
-        2 => host_ref().prop_map(|host| Operation::EnableHost { host }),
-        2 => host_ref().prop_map(|host| Operation::DisableHost { host }),
+        2 => host_ref().prop_map(|host| Operation::UndrainHost { host }),
+        2 => host_ref().prop_map(|host| Operation::DrainHost { host }),
         3 => (host_ref(), any::<bool>()).prop_map(|(host, force)| Operation::RemoveHost { host, force }),
         1 => (any::<u32>(), any::<u64>())
             .prop_map(|(host, epoch)| Operation::ForgetHost { host: HostId(host), epoch }),

@@ -39,7 +39,7 @@ impl Extend {
     pub async fn run(self, connection: &ConnectionArgs) -> Result<()> {
         let dir = self.authority.dir(connection)?;
         let client = &mut Context::connect(&connection.clone().with_context()?)?.client;
-        let replicas = client.cluster_status().await?.replicas;
+        let controllers = client.cluster_status().await?.controllers;
         let (mut certificates, mut goal) = (String::new(), authority::read(&dir, files::AUTHORITY)?.ends());
         for (path, chain) in extended(&dir)? {
             goal = goal.min(chain.own().ends());
@@ -49,7 +49,7 @@ impl Extend {
             }
         }
         let (mut rows, mut left) = (Vec::new(), Vec::new());
-        for v1::Replica { node, .. } in replicas {
+        for v1::Controller { node, .. } in controllers {
             let answer =
                 client.call(v1::ExtendCertificatesRequest { node, certificates: certificates.clone() }).await;
             left.extend(answer.as_ref().err().map(|failure| format!("controller {node}: {failure}")));

@@ -64,7 +64,7 @@ impl TokenArgs {
         };
         payload.add(name.as_str(), issued.clone());
         let invitee = Invitee::Person { cluster: payload.cluster.to_string(), name: name.to_string() };
-        let endpoints = status.replicas.into_iter().map(|replica| replica.address).collect();
+        let endpoints = status.controllers.into_iter().map(|controller| controller.address).collect();
         let command = join::issue(&mut context.client, authority, endpoints, invitee, &payload).await?;
         files::keep_pair(dir, file, &issued).map_err(problem)?;
         output::data(&(command + "\n"))
@@ -74,12 +74,12 @@ impl TokenArgs {
 /// Refuses a `cluster.key` that a rotation has outdated.
 pub fn shared_files(dir: &Path, status: &v1::ClusterStatus, with_ca_keys: bool) -> Result<Payload> {
     let payload = Payload::read(status.name().parse()?, dir, with_ca_keys).map_err(problem)?;
-    for replica in &status.replicas {
-        if replica
+    for controller in &status.controllers {
+        if controller
             .reachable()
             .is_some_and(|own| own.secrets_keys.iter().any(|id| !payload.has_cluster_key(id)))
         {
-            let (path, node) = (dir.join(CLUSTER_KEY), replica.node);
+            let (path, node) = (dir.join(CLUSTER_KEY), controller.node);
             let text =
                 format!("{} lacks a key of controller {node}; copy the file from there", path.display());
             return Err(Problem::Certificate(text).into());

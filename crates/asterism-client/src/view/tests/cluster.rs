@@ -1,4 +1,4 @@
-//! The replicas as a table.
+//! The controllers as a table.
 
 use asterism_api::v1;
 use expect_test::expect;
@@ -12,7 +12,7 @@ fn cluster() -> ClusterView {
 
 fn message() -> v1::ClusterStatus {
     let reachable = |role: v1::Role, applied: u64, digest: &str| {
-        v1::replica::Status::Reachable(v1::ReplicaStatus {
+        v1::controller::Status::Reachable(v1::ControllerStatus {
             role: role.into(),
             term: 7,
             leader: Some(1),
@@ -32,7 +32,7 @@ fn message() -> v1::ClusterStatus {
             ..Default::default()
         })
     };
-    let replica = |node: u64, status: v1::replica::Status| v1::Replica {
+    let controller = |node: u64, status: v1::controller::Status| v1::Controller {
         is_drained: node == 3,
         node,
         address: format!("10.0.0.{node}:7400"),
@@ -50,11 +50,11 @@ fn message() -> v1::ClusterStatus {
             mode: v1::Mode::ReadOnly.into(),
             ..Default::default()
         }),
-        replicas: vec![
-            replica(1, reachable(v1::Role::Leader, 120, "0123456789abcdef")),
-            replica(2, reachable(v1::Role::Follower, 118, "fedcba9876543210")),
-            replica(3, v1::replica::Status::Unreachable("connection refused".into())),
-            replica(4, reachable(v1::Role::Learner, 120, "ffff")),
+        controllers: vec![
+            controller(1, reachable(v1::Role::Leader, 120, "0123456789abcdef")),
+            controller(2, reachable(v1::Role::Follower, 118, "fedcba9876543210")),
+            controller(3, v1::controller::Status::Unreachable("connection refused".into())),
+            controller(4, reachable(v1::Role::Learner, 120, "ffff")),
         ],
         ..Default::default()
     }
@@ -65,8 +65,8 @@ fn a_minority_reports_no_quorum_even_with_a_known_leader() {
     let mut few = cluster();
     assert_eq!(few.has_quorum, Some(true));
     let mut message = message();
-    message.replicas.truncate(3);
-    message.replicas[1].status = Some(v1::replica::Status::Unreachable("connection refused".into()));
+    message.controllers.truncate(3);
+    message.controllers[1].status = Some(v1::controller::Status::Unreachable("connection refused".into()));
     few = ClusterView::from(message);
     assert_eq!(few.has_quorum, Some(false));
     let text = crate::view::View::text(&few);

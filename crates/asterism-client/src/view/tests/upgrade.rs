@@ -5,7 +5,7 @@ use crate::view::{secrets::SecretsView, upgrade::UpgradeView};
 
 /// Node 2 runs a version without feature levels, and node 3 is unreachable.
 fn status() -> v1::ClusterStatus {
-    let replica = |node: u64, status| v1::Replica {
+    let controller = |node: u64, status| v1::Controller {
         node,
         address: format!("10.0.0.{node}:7400"),
         is_voter: true,
@@ -13,7 +13,7 @@ fn status() -> v1::ClusterStatus {
         ..Default::default()
     };
     let reachable = |feature_level, keys: &[&str]| {
-        v1::replica::Status::Reachable(v1::ReplicaStatus {
+        v1::controller::Status::Reachable(v1::ControllerStatus {
             version: "0.1.0".into(),
             feature_level,
             secrets_keys: keys.iter().map(ToString::to_string).collect(),
@@ -24,10 +24,10 @@ fn status() -> v1::ClusterStatus {
         leader: Some(1),
         feature_level: 1,
         secrets: Some(v1::Secrets { key_id: None, sealed: [("0a0a0a0a".to_owned(), 2)].into() }),
-        replicas: vec![
-            replica(1, reachable(2, &["0a0a0a0a", "0b0b0b0b"])),
-            replica(2, reachable(0, &["0a0a0a0a"])),
-            replica(3, v1::replica::Status::Unreachable("connection refused".into())),
+        controllers: vec![
+            controller(1, reachable(2, &["0a0a0a0a", "0b0b0b0b"])),
+            controller(2, reachable(0, &["0a0a0a0a"])),
+            controller(3, v1::controller::Status::Unreachable("connection refused".into())),
         ],
         ..Default::default()
     }

@@ -177,7 +177,7 @@ impl NetworkState {
     }
 
     pub(super) fn drain_host(&mut self, host: &HostRef) -> ApplyResult {
-        self.set_standing(host, Standing::Disabled)
+        self.set_standing(host, Standing::Drained)
     }
 
     fn set_standing(&mut self, label: &HostRef, standing: Standing) -> ApplyResult {

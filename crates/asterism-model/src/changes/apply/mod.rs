@@ -1,8 +1,9 @@
 //! Applies committed commands to the state.
 //!
 //! `apply` is total and deterministic. It reads no clock, randomness, environment or hash order. It never
-//! panics, since that would stop every replica at the same entry permanently. A refused command changes only
-//! the time, its session and the audit trail. The planner chooses centers; `apply` only checks the choice.
+//! panics, since that would stop every controller at the same entry permanently. A refused command changes
+//! only the time, its session and the audit trail. The planner chooses centers; `apply` only checks the
+//! choice.
 //!
 //! A command passes through these layers, from the outside in:
 //!
@@ -191,8 +192,8 @@ impl NetworkState {
             }
             Operation::AddHost { pool, host } => self.add_host(pool, host),
             Operation::UpdateHost { host, change } => self.change_host(host, change),
-            Operation::EnableHost { host } => self.undrain_host(host),
-            Operation::DisableHost { host } => self.drain_host(host),
+            Operation::UndrainHost { host } => self.undrain_host(host),
+            Operation::DrainHost { host } => self.drain_host(host),
             Operation::RemoveHost { host, force } => self.remove_host(host, *force),
             Operation::ForgetHost { host, epoch } => self.forget_host(*host, *epoch),
             Operation::RecordProtectedPorts { host, epoch, are_missing } => {
@@ -310,10 +311,10 @@ impl NetworkState {
         Ok(Effect::Epoch(epoch))
     }
 
-    /// Records an event about a replica whose state differs. Nothing else changes.
+    /// Records an event about a controller whose state differs. Nothing else changes.
     fn report_divergence(&mut self, node: NodeId, epoch: u64, index: u64) -> ApplyResult {
         self.require_epoch(epoch)?;
-        self.record_event(EventKind::ReplicaDiverged { node, index });
+        self.record_event(EventKind::ControllerDiverged { node, index });
         Ok(Effect::Done)
     }
 

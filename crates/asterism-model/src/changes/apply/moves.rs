@@ -26,7 +26,7 @@ impl NetworkState {
         match self.hosts.get(&found).map(|host| host.standing) {
             Some(Standing::Enabled) if is_eligible => {}
             Some(Standing::Enabled) => return Err(Refusal::HostOutOfService { host: host.clone() }),
-            Some(Standing::Disabled) => return Err(Refusal::HostDisabled { host: host.clone() }),
+            Some(Standing::Drained) => return Err(Refusal::HostDrained { host: host.clone() }),
             Some(Standing::Leaving) | None => return Err(Refusal::HostLeaving { host: host.clone() }),
         }
         self.find_attached_pool(self.find_network(network)?, &host.pool)?;

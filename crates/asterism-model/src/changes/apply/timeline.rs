@@ -82,7 +82,7 @@ impl NetworkState {
         self.cluster = current.cluster;
         self.clock = current.clock.max(old.clock);
         self.epoch_holder = None;
-        // The level belongs to the current replicas, not to the backup.
+        // The level belongs to the current controllers, not to the backup.
         self.level = current.level;
         self.bfd_secret = old.bfd_secret.or(current.bfd_secret);
         self.secrets_key = current.secrets_key;

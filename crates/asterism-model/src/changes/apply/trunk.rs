@@ -144,7 +144,7 @@ impl PrivateNetwork {
 /// Everything that decides about a network's tunnels and centers.
 ///
 /// No field matters more than another, but the order of the fields must stay: groups of networks get their
-/// trunks in this order, so it decides the ids of new trunks, on which all replicas must agree.
+/// trunks in this order, so it decides the ids of new trunks, on which all controllers must agree.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct TunnelSettings<'a> {
     pools: &'a BTreeMap<PoolId, PoolAttachment>,

@@ -139,13 +139,13 @@ impl StepCollector<'_> {
         let after = wanted.standing.unwrap_or(before);
         let leaves_alone = current.is_some_and(|current| !current.is_participant())
             && self.state.pool_to_keep(&host.pool).is_none();
-        if is_xapi && leaves_alone && after == Standing::Disabled {
+        if is_xapi && leaves_alone && after == Standing::Drained {
             // No step adds a host to an XCP-ng pool, and a drain does not keep it.
-            self.push(Phase::Drain, resource, Operation::EnableHost { host: host.clone() });
+            self.push(Phase::Drain, resource, Operation::UndrainHost { host: host.clone() });
         }
         let operation = match after {
-            Standing::Enabled => Operation::EnableHost { host },
-            Standing::Disabled => Operation::DisableHost { host },
+            Standing::Enabled => Operation::UndrainHost { host },
+            Standing::Drained => Operation::DrainHost { host },
             Standing::Leaving => {
                 let problem = "`leaving` can't be set; expected enabled or disabled";
                 return Err(ConfigError::invalid(resource, "standing", problem));

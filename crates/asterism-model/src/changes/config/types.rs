@@ -1,6 +1,6 @@
 //! The configuration of pools, hosts, networks and settings, with the field names of `asterctl -o json`.
 //!
-//! Replicas compare digests of these types ([`Configuration::version`]). A field that a later release adds
+//! Controllers compare digests of these types ([`Configuration::version`]). A field that a later release adds
 //! must therefore be omitted until its feature level is reached.
 
 use std::{

@@ -41,7 +41,7 @@ impl std::str::FromStr for AccessRole {
     }
 }
 
-/// The sender of a request, as identified by the first replica that received it.
+/// The sender of a request, as identified by the first controller that received it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Caller {
     /// The common name in the certificate.

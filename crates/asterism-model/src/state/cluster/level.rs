@@ -1,8 +1,8 @@
-//! Feature levels: what replicas of different versions may do together.
+//! Feature levels: what controllers of different versions may do together.
 //!
 //! During an upgrade, two versions share one log, and an older follower must read what a newer leader writes.
-//! The state therefore has a *level* that every replica supports. Newer features are disabled until an
-//! operator runs `asterctl upgrade finalize`. Until then, any replica can be downgraded.
+//! The state therefore has a *level* that every controller supports. Newer features are disabled until an
+//! operator runs `asterctl upgrade finalize`. Until then, any controller can be downgraded.
 //!
 //! Only `apply` knows the levels below [`FeatureLevel::FLOOR`], since it replays old logs. A leader raises
 //! such a cluster to the floor before it does anything else.
@@ -32,10 +32,10 @@ use crate::state::{
     requests::{command::Operation, refusal::Refusal},
 };
 
-/// A number that says which features all replicas understand.
+/// A number that says which features all controllers understand.
 ///
 /// A release raises the level if it writes something new into the log. A value is never above
-/// [`Self::HIGHEST`]: a replica stops at a higher level in its log or in a snapshot.
+/// [`Self::HIGHEST`]: a controller stops at a higher level in its log or in a snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "u32", into = "u32")]
 pub struct FeatureLevel(pub(super) u32);
@@ -178,7 +178,7 @@ fn check_detection(operation: &Operation) -> Result<(), Refusal> {
 }
 
 impl NetworkState {
-    /// The level that all replicas support. It never decreases.
+    /// The level that all controllers support. It never decreases.
     pub fn level(&self) -> FeatureLevel {
         self.level
     }
@@ -195,7 +195,7 @@ impl NetworkState {
         self.check_gates(operation)
     }
 
-    /// Checks that every replica can read and apply the operation. An older one would stop at that entry.
+    /// Checks that every controller can read and apply the operation. An older one would stop at that entry.
     pub(crate) fn check_gates(&self, operation: &Operation) -> Result<(), Refusal> {
         if let Operation::RestoreState { state, .. } = operation
             && state.level > self.level

@@ -73,7 +73,7 @@ impl ClusterSettings {
     }
 
     /// The settings as a configuration file has them. A setting that a later release adds must be left out
-    /// while it has its default, since replicas compare digests of the result.
+    /// while it has its default, since controllers compare digests of the result.
     pub(crate) fn to_config(self) -> SettingsConfig {
         SettingsConfig {
             bfd_budget: Some(self.bfd_budget),

@@ -119,7 +119,7 @@ impl Host {
     /// Changes the standing. A host that begins to leave remembers whether it was drained.
     pub(crate) fn set_standing(&mut self, standing: Standing, level: FeatureLevel) {
         self.was_drained = standing == Standing::Leaving
-            && self.standing_if_kept() == Standing::Disabled
+            && self.standing_if_kept() == Standing::Drained
             && level >= FeatureLevel::KEPT_DRAINS;
         self.standing = standing;
     }
@@ -127,9 +127,9 @@ impl Host {
     /// The standing that the host has once its removal, if any, is undone.
     pub(crate) fn standing_if_kept(&self) -> Standing {
         match self.standing {
-            Standing::Leaving if self.was_drained => Standing::Disabled,
+            Standing::Leaving if self.was_drained => Standing::Drained,
             Standing::Leaving => Standing::Enabled,
-            Standing::Enabled | Standing::Disabled => self.standing,
+            Standing::Enabled | Standing::Drained => self.standing,
         }
     }
 }
@@ -141,7 +141,8 @@ pub enum Standing {
     /// Carries networks and may be a center.
     Enabled,
     /// Drained for maintenance: the host carries networks, so its VMs stay connected, but is not a center.
-    Disabled,
+    #[serde(rename = "disabled")]
+    Drained,
     /// Being removed: its target is empty, and it is removed from the state once its OVSDB has no row of
     /// ours.
     Leaving,

@@ -54,8 +54,9 @@ pub enum EventKind {
         node: NodeId,
         epoch: u64,
     },
-    /// A replica's state differed from the majority's after the log entry `index`.
-    ReplicaDiverged {
+    /// A controller's state differed from the majority's after the log entry `index`.
+    #[serde(rename = "replica_diverged")]
+    ControllerDiverged {
         node: NodeId,
         index: u64,
     },
@@ -134,7 +135,7 @@ pub enum EventKind {
     SettingsChanged {
         settings: ClusterSettings,
     },
-    /// The features of this level are enabled, since every replica supports them. This can't be undone.
+    /// The features of this level are enabled, since every controller supports them. This can't be undone.
     LevelRaised {
         level: FeatureLevel,
     },
@@ -357,7 +358,7 @@ impl fmt::Display for EventKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::ClusterInitialised { name } => write!(f, "cluster {name} initialised"),
-            Self::ReplicaDiverged { node, index } => {
+            Self::ControllerDiverged { node, index } => {
                 write!(
                     f,
                     "the state of controller {node} differs from the majority's after entry {index}: it has stopped serving"
@@ -380,7 +381,7 @@ impl fmt::Display for EventKind {
             Self::HostStandingChanged { pool, host, standing } => {
                 let standing = match standing {
                     Standing::Enabled => "enabled",
-                    Standing::Disabled => "drained",
+                    Standing::Drained => "drained",
                     Standing::Leaving => "leaving",
                 };
                 write!(f, "host {pool}/{host} {standing}")

@@ -123,10 +123,12 @@ pub enum Operation {
         host: HostRef,
         change: HostChange,
     },
-    EnableHost {
+    #[serde(rename = "enable_host")]
+    UndrainHost {
         host: HostRef,
     },
-    DisableHost {
+    #[serde(rename = "disable_host")]
+    DrainHost {
         host: HostRef,
     },
     /// Empties the host's target. The host is forgotten when its OVSDB is clean, or at once if `force`.
@@ -185,7 +187,7 @@ pub enum Operation {
         #[serde(default, skip_serializing_if = "is_default")]
         is_first: bool,
     },
-    /// Records that a replica's state differs from the majority's.
+    /// Records that a controller's state differs from the majority's.
     ReportDivergence {
         node: NodeId,
         epoch: u64,
@@ -202,7 +204,7 @@ pub enum Operation {
     SetBfdSecret {
         secret: BfdSecret,
     },
-    /// Enables the features of a newer version. Older replicas stop at this entry.
+    /// Enables the features of a newer version. Older controllers stop at this entry.
     RaiseLevel {
         level: FeatureLevel,
     },
@@ -298,7 +300,7 @@ pub enum Operation {
         details: String,
     },
     RecordCertificate(crate::state::cluster::access::KnownCertificate),
-    /// Replicas refuse all certificates with this public key from now on.
+    /// Controllers refuse all certificates with this public key from now on.
     RevokeCertificate {
         name: String,
         key_id: String,
@@ -332,8 +334,9 @@ pub enum Operation {
         /// The current members.
         members: BTreeSet<NodeId>,
     },
-    /// Starts a new timeline from this state. The operation is applied to a survivor's disk while no replica
-    /// runs. It is also proposed, without lost members, when an operator accepts the loss of changes.
+    /// Starts a new timeline from this state. The operation is applied to a survivor's disk while no
+    /// controller runs. It is also proposed, without lost members, when an operator accepts the loss of
+    /// changes.
     RecoverCluster {
         survivor: NodeId,
         /// All other members.

@@ -39,8 +39,8 @@ impl Resource {
                 Self::Host(HostRef { pool: host.pool.clone(), host: to.clone() })
             }
             Operation::UpdateHost { host, .. }
-            | Operation::EnableHost { host }
-            | Operation::DisableHost { host }
+            | Operation::UndrainHost { host }
+            | Operation::DrainHost { host }
             | Operation::RemoveHost { host, .. } => Self::Host(host.clone()),
             Operation::CreateNetwork(spec) => Self::Network(spec.name.clone()),
             Operation::ChangeFirewall(change) => Self::Network(change.network.clone()),

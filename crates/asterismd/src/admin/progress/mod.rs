@@ -73,7 +73,8 @@ impl ProgressTracker {
         Ok(stream::spawn(|sender| self.clone().send_progress(Arc::new(request), sender)))
     }
 
-    /// Runs `work` away from Raft's thread, and returns how long it took. `None` unless this replica leads.
+    /// Runs `work` away from Raft's thread, and returns how long it took. `None` unless this controller
+    /// leads.
     pub async fn measure<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Moment<'_>) -> T + Send + 'static,

@@ -21,11 +21,11 @@ pub use self::draft::Draft;
 use super::{propose::Proposer, read::Reader, receipts::Receipts};
 use crate::{
     base::{busy::run_blocking, consensus::Consensus},
+    controller::traces::Traces,
     keys::credentials::CredentialState,
     leader::LeaderWatch,
     monitoring::live,
     pools::PoolAccess,
-    replica::traces::Traces,
 };
 
 /// Commits changes on the leader.
@@ -130,7 +130,7 @@ impl Writer {
     }
 
     /// Proposes an operator's change, and records the result in the log, the metrics and the traces. This
-    /// replica leads, or did a moment ago.
+    /// controller leads, or did a moment ago.
     pub async fn commit(
         &self,
         caller: Caller,

@@ -18,7 +18,7 @@ use asterism_model::{AccessRole, HostPort, NodeId};
 use asterism_pki::{Subject, token::Invitee};
 use tokio::time::{sleep, timeout};
 
-use crate::{base::clock::Clock, replica::members::MAX_VOTERS};
+use crate::{base::clock::Clock, controller::members::MAX_VOTERS};
 pub use origin::Origin;
 pub use site::{PACKAGED_CONFIG, Site};
 
@@ -104,7 +104,7 @@ async fn become_member(payload: &Payload, address: &str) -> Result<String> {
     let mut client = client(payload, &format!("node{node}"), address)?;
     loop {
         let status = client.call(v1::GetClusterStatusRequest::default()).await?;
-        let is_listed = status.replicas.iter().any(|it| it.node == node && !it.address.is_empty());
+        let is_listed = status.controllers.iter().any(|it| it.node == node && !it.address.is_empty());
         if is_listed && status.cluster_id.is_some() && status.invited.iter().all(|it| it.node != node) {
             return Ok(format!("Controller {node} has joined cluster {}.\n", payload.cluster));
         }

@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use anyhow::{Context as _, Result};
-use asterism_api::client::RestoreSnapshot;
+use asterism_api::client::RestoreBackup;
 use asterism_client::join::Payload;
 use asterism_model::{ClusterId, Name, backup::Backup};
 use asterism_pki::{AUTHORITY_DAYS, Authority, CLUSTER_KEY, HostCa, Keys, Subject, files};
@@ -16,7 +16,7 @@ pub struct Origin {
     /// The files for the admin.
     pub(super) all: Payload,
     pub(super) first_node: u64,
-    pub(super) backup: Option<RestoreSnapshot>,
+    pub(super) backup: Option<RestoreBackup>,
     /// The last paragraph of the command's output.
     pub(super) advice: String,
 }
@@ -71,7 +71,7 @@ impl Origin {
                 secret.key
             );
         }
-        let backup = Some(RestoreSnapshot(bytes.into()));
+        let backup = Some(RestoreBackup(bytes.into()));
         Ok(Self { id: head.cluster.id, authority, all, first_node, backup, advice })
     }
 }

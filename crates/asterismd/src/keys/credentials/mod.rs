@@ -1,8 +1,8 @@
 //! This node's certificates, keys and trusted CAs, which are reloaded from their files while it runs.
 //!
-//! The port and the connections to replicas, hosts and pools use them. Inconsistent files are not loaded: the
-//! old credentials stay in use, and [`CredentialState`] says why. A warning is logged before a certificate
-//! expires.
+//! The port and the connections to controllers, hosts and pools use them. Inconsistent files are not loaded:
+//! the old credentials stay in use, and [`CredentialState`] says why. A warning is logged before a
+//! certificate expires.
 
 mod acceptance;
 mod files;
@@ -126,7 +126,7 @@ impl Credentials {
         })
     }
 
-    /// For connections between replicas.
+    /// For connections between controllers.
     ///
     /// # Errors
     /// The texts don't fit together.
@@ -154,7 +154,7 @@ impl Credentials {
             .is_some_and(|(ca, (_, own))| own.is_signed_by(&ca))
     }
 
-    /// For admin calls to other replicas.
+    /// For admin calls to other controllers.
     pub fn security(&self) -> Security {
         let TlsTexts { ca, certificate, key } = self.texts.tls.clone();
         Security::MutualTls { ca_pem: ca, cert_pem: certificate, key_pem: key }
@@ -180,8 +180,8 @@ impl Credentials {
         ends
     }
 
-    /// Checks that the other replicas accept this node's certificate; `now` is Unix time in seconds. The node
-    /// runs even if they don't: it may manage hosts, and it reloads changed files.
+    /// Checks that the other controllers accept this node's certificate; `now` is Unix time in seconds. The
+    /// node runs even if they don't: it may manage hosts, and it reloads changed files.
     ///
     /// # Errors
     /// Why they don't.

@@ -60,7 +60,8 @@ pub struct Listener {
 impl Listener {
     /// Without a configured port, any other will do if the default is taken: bridges are told which.
     pub fn open(address: IpAddr, port: Option<u16>, callers: watch::Sender<Callers>) -> Result<Self, String> {
-        let listen = |port| crate::replica::ports::listen_at("openflow.port", SocketAddr::new(address, port));
+        let listen =
+            |port| crate::controller::ports::listen_at("openflow.port", SocketAddr::new(address, port));
         let socket = port
             .map_or_else(|| listen(DEFAULT_PORT).or_else(|_| listen(0)), listen)
             .map_err(|error| format!("the leader can't listen: {}", chain(&error)))?;

@@ -1,12 +1,12 @@
-//! Finds the replicas whose digests differ. Pure.
+//! Finds the controllers whose digests differ. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::NodeId;
 
-/// A replica's digests; empty if it does not answer.
+/// A controller's digests; empty if it does not answer.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ReplicaDigests {
+pub struct ControllerDigests {
     /// The program's version. Two versions may encode the same state differently.
     pub version: String,
     /// By index.
@@ -16,19 +16,19 @@ pub struct ReplicaDigests {
 /// The result of a comparison.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Agreement {
-    /// No two replicas have a digest of the same entry.
+    /// No two controllers have a digest of the same entry.
     Unknown,
     /// All that can be compared are equal; the last entry at which they were.
     Agreed { index: u64 },
-    /// This replica differs from a majority that agrees, all of its own version.
+    /// This controller differs from a majority that agrees, all of its own version.
     OddOneOut { index: u64 },
     /// These nodes differ from the majority. Without a majority, these are all compared nodes.
     Differ { index: u64, odd: Vec<NodeId> },
 }
 
 /// Compares at the last entry for which a majority reported a digest, or else at the last for which two
-/// replicas did. The map has every member of the cluster.
-pub fn judge(own: NodeId, reported: &BTreeMap<NodeId, ReplicaDigests>) -> Agreement {
+/// controllers did. The map has every member of the cluster.
+pub fn judge(own: NodeId, reported: &BTreeMap<NodeId, ControllerDigests>) -> Agreement {
     let majority = reported.len() / 2 + 1;
     let indexes: BTreeSet<u64> =
         reported.values().flat_map(|reported| reported.digests.keys().copied()).collect();
@@ -70,9 +70,9 @@ pub fn judge(own: NodeId, reported: &BTreeMap<NodeId, ReplicaDigests>) -> Agreem
 mod tests {
     use super::*;
 
-    /// `1: 10=a 20=b` for each replica; `1 v2: ..` is one of another version.
-    fn check(own: u64, replicas: &[&str], expected: Agreement) {
-        let reported = replicas.iter().map(|text| {
+    /// `1: 10=a 20=b` for each controller; `1 v2: ..` is one of another version.
+    fn check(own: u64, controllers: &[&str], expected: Agreement) {
+        let reported = controllers.iter().map(|text| {
             let (who, digests) = text.split_once(':').unwrap();
             let (node, version) = who.split_once(' ').unwrap_or((who, "v1"));
             let digests = digests.split_whitespace().map(|pair| {
@@ -81,11 +81,11 @@ mod tests {
             });
             (
                 NodeId(node.parse().unwrap()),
-                ReplicaDigests { version: version.to_owned(), digests: digests.collect() },
+                ControllerDigests { version: version.to_owned(), digests: digests.collect() },
             )
         });
-        let reported: BTreeMap<NodeId, ReplicaDigests> = reported.collect();
-        assert_eq!(judge(NodeId(own), &reported), expected, "{replicas:?}");
+        let reported: BTreeMap<NodeId, ControllerDigests> = reported.collect();
+        assert_eq!(judge(NodeId(own), &reported), expected, "{controllers:?}");
     }
 
     fn differ(index: u64, odd: &[u64]) -> Agreement {
@@ -107,15 +107,15 @@ mod tests {
 
     #[test]
     fn the_odd_one_knows_it_and_the_others_name_it() {
-        let replicas = ["1: 10=a 20=b", "2: 10=a 20=b", "3: 10=a 20=x"];
-        check(3, &replicas, Agreement::OddOneOut { index: 20 });
-        check(1, &replicas, differ(20, &[3]));
-        let replicas = ["1: 10=a 20=b 30=c", "2: 10=a 20=b 30=c", "3: 10=x"];
-        check(3, &replicas, Agreement::OddOneOut { index: 10 });
+        let controllers = ["1: 10=a 20=b", "2: 10=a 20=b", "3: 10=a 20=x"];
+        check(3, &controllers, Agreement::OddOneOut { index: 20 });
+        check(1, &controllers, differ(20, &[3]));
+        let controllers = ["1: 10=a 20=b 30=c", "2: 10=a 20=b 30=c", "3: 10=x"];
+        check(3, &controllers, Agreement::OddOneOut { index: 10 });
     }
 
     #[test]
-    fn without_a_majority_no_replica_counts_as_diverged() {
+    fn without_a_majority_no_controller_counts_as_diverged() {
         check(1, &["1: 10=a", "2: 10=b", "3:"], differ(10, &[1, 2]));
         check(1, &["1: 10=a", "2: 10=b", "3: 10=c"], differ(10, &[1, 2, 3]));
         check(1, &["1: 10=a", "2: 10=b"], differ(10, &[1, 2]));

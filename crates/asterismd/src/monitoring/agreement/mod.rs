@@ -1,10 +1,10 @@
-//! Continuously compares the digests of the replicas' states at the same log index.
+//! Continuously compares the digests of the controllers' states at the same log index.
 //!
 //! The same log must give the same state. If it does not, because of faulty memory, a faulty disk or a bug,
-//! the replica must not answer or lead. [`Digests`] keeps this replica's digests, and [`judge`] compares them
-//! with the others'. A replica in the minority writes a marker file to its data directory and exits; the
-//! others report it. If there is no majority, or versions differ, no replica exits, and an operator must
-//! decide.
+//! the controller must not answer or lead. [`Digests`] keeps this controller's digests, and [`judge`]
+//! compares them with the others'. A controller in the minority writes a marker file to its data directory
+//! and exits; the others report it. If there is no majority, or versions differ, no controller exits, and an
+//! operator must decide.
 
 mod judge;
 mod note;
@@ -20,7 +20,7 @@ use tokio::{
 };
 use tracing::{debug, error, warn};
 
-pub use judge::{Agreement, ReplicaDigests, judge};
+pub use judge::{Agreement, ControllerDigests, judge};
 pub use note::{check, clear, leave};
 
 use crate::{
@@ -28,7 +28,7 @@ use crate::{
     monitoring::status::{Digests, Statuses},
 };
 
-/// The interval for checking this replica's own state.
+/// The interval for checking this controller's own state.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval after the start, until the clocks are compared. The first leader needs that comparison.
 const STARTUP_INTERVAL: Duration = Duration::from_millis(100);
@@ -39,13 +39,13 @@ const COMPARE: Duration = Duration::from_secs(10);
 /// The result of the last comparison, for metrics.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Compared {
-    /// At the last entry at which replicas could be compared; 0 before.
+    /// At the last entry at which controllers could be compared; 0 before.
     pub index: u64,
-    /// Replicas in the minority.
+    /// Controllers in the minority.
     pub odd: Vec<NodeId>,
 }
 
-/// Compares until this replica differs from the majority, and then returns the exit message.
+/// Compares until this controller differs from the majority, and then returns the exit message.
 pub async fn run(
     consensus: Consensus,
     statuses: Statuses,
@@ -92,17 +92,17 @@ pub async fn run(
 }
 
 /// The digests of all members, including this one. Empty on a node that is not a member yet.
-async fn ask_all(statuses: &Statuses) -> BTreeMap<NodeId, ReplicaDigests> {
+async fn ask_all(statuses: &Statuses) -> BTreeMap<NodeId, ControllerDigests> {
     let reported = statuses.ask_members().await.into_iter().map(|(peer, answer)| {
         if let Err(why) = &answer {
             debug!(node = %peer.node, why, "not compared");
         }
-        (peer.node, answer.map(ReplicaDigests::from).unwrap_or_default())
+        (peer.node, answer.map(ControllerDigests::from).unwrap_or_default())
     });
     reported.collect()
 }
 
-/// Records the divergence as an event, if this replica leads.
+/// Records the divergence as an event, if this controller leads.
 async fn report_divergence(consensus: &Consensus, node: NodeId, index: u64) -> bool {
     if !consensus.replica.watch_leadership().borrow().is_leader {
         return false;
@@ -118,9 +118,9 @@ async fn report_divergence(consensus: &Consensus, node: NodeId, index: u64) -> b
     }
 }
 
-impl From<v1::ReplicaStatus> for ReplicaDigests {
-    fn from(status: v1::ReplicaStatus) -> Self {
-        // A refused replica may have another history, and with it the only copy of acknowledged changes.
+impl From<v1::ControllerStatus> for ControllerDigests {
+    fn from(status: v1::ControllerStatus) -> Self {
+        // A refused controller may have another history, and with it the only copy of acknowledged changes.
         let digests = status
             .digests
             .into_iter()
@@ -139,7 +139,11 @@ mod tests {
     fn a_replica_with_another_history_does_not_stop_as_damaged() {
         let status = |digest: &str, refusal: &str| {
             let digests = vec![v1::StateDigest { index: 15, digest: digest.into() }];
-            ReplicaDigests::from(v1::ReplicaStatus { digests, refusal: refusal.into(), ..Default::default() })
+            ControllerDigests::from(v1::ControllerStatus {
+                digests,
+                refusal: refusal.into(),
+                ..Default::default()
+            })
         };
         for (refusal, stops) in [("", true), ("two histories", false)] {
             let all = (1..).map(NodeId).zip([status("a", refusal), status("b", ""), status("b", "")]);

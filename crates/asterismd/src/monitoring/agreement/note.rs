@@ -1,4 +1,4 @@
-//! The marker file that keeps a replica from restarting with a diverged state.
+//! The marker file that keeps a controller from restarting with a diverged state.
 
 use std::{fs, path::Path};
 
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_replica_with_a_note_does_not_start() {
+    fn a_controller_with_a_note_does_not_start() {
         let dir = tempfile::tempdir().unwrap();
         check(dir.path()).unwrap();
         let sentence = leave(dir.path(), 812);

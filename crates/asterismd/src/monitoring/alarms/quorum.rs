@@ -28,7 +28,7 @@ pub fn past_loss(
     cluster: &v1::ClusterStatus,
     now: Timestamp,
 ) -> Option<(Alarm, Timestamp)> {
-    let voters = cluster.replicas.iter().filter(|replica| replica.is_voter);
+    let voters = cluster.controllers.iter().filter(|controller| controller.is_voter);
     let spans = Vec::from_iter(voters.clone().filter_map(span));
     let majority = voters.count() / 2 + 1;
     // The recorded time is in the future after a leader's wrong clock.
@@ -41,10 +41,10 @@ pub fn past_loss(
     losses.flatten().find(|(alarm, _)| alarm.since.0 > recorded)
 }
 
-fn span(replica: &v1::Replica) -> Option<Span> {
+fn span(controller: &v1::Controller) -> Option<Span> {
     let v1::Isolation { since_ms, until_ms, is_since_start, led_epoch } =
-        replica.reachable()?.vitals.as_ref()?.isolation?;
-    let own = |ms: u64| ms.saturating_add_signed(-replica.clock_ahead_ms.unwrap_or(0));
+        controller.reachable()?.vitals.as_ref()?.isolation?;
+    let own = |ms: u64| ms.saturating_add_signed(-controller.clock_ahead_ms.unwrap_or(0));
     Some(Span { since: own(since_ms), until: until_ms.map_or(u64::MAX, own), is_since_start, led_epoch })
 }
 

@@ -1,4 +1,4 @@
-//! Checks the expiry of client certificates: the caller's, and those that the replicas have seen.
+//! Checks the expiry of client certificates: the caller's, and those that the controllers have seen.
 
 use std::collections::BTreeMap;
 
@@ -10,10 +10,11 @@ use super::{
 };
 
 pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
-    let answering = facts.cluster.replicas.iter().filter_map(|replica| replica.reachable()?.vitals.as_ref());
-    // Use the replicas' time, since the local clock may differ.
+    let answering =
+        facts.cluster.controllers.iter().filter_map(|controller| controller.reachable()?.vitals.as_ref());
+    // Use the controllers' time, since the local clock may differ.
     let Some(now_ms) = answering.clone().map(|vitals| vitals.now_ms).min() else { return Vec::new() };
-    // Replicas may have seen different certificates for one name. The latest expiry counts.
+    // Controllers may have seen different certificates for one name. The latest expiry counts.
     let mut latest: BTreeMap<&str, u64> = BTreeMap::new();
     for caller in answering.flat_map(|vitals| &vitals.callers) {
         let ends_ms = latest.entry(&caller.name).or_insert(caller.ends_ms);

@@ -4,14 +4,14 @@ use asterism_api::v1;
 
 use super::{Harm, Kind, Object, Symptom};
 
-/// Within ten minutes. A rolling restart of seven replicas stays below this.
+/// Within ten minutes. A rolling restart of seven controllers stays below this.
 const LEADERS: u32 = 10;
 /// Within ten minutes, of leaders that were replaced while they ran.
 const DEPOSED: u32 = 4;
 
 pub(super) fn examine(cluster: &v1::ClusterStatus) -> Option<Symptom> {
     let deposed: u32 =
-        cluster.replicas.iter().filter_map(v1::Replica::reachable).map(|it| it.times_deposed).sum();
+        cluster.controllers.iter().filter_map(v1::Controller::reachable).map(|it| it.times_deposed).sum();
     let changes = cluster.recent_leaders.max(deposed);
     let (cause, remedy) = if deposed >= DEPOSED {
         (

@@ -6,7 +6,7 @@ use asterism_client::health::fixture::{cluster, host};
 
 use super::{Facts, Object};
 
-/// Three healthy replicas and two hosts.
+/// Three healthy controllers and two hosts.
 pub fn healthy() -> Facts {
     Facts {
         cluster: cluster(),

@@ -9,7 +9,7 @@ const MANUAL: &str = "CERTIFICATES: Replace the hosts' CA";
 
 /// One alarm lasts from the cause until each host refuses the old key.
 pub(super) fn examine(cluster: &v1::ClusterStatus) -> Option<Symptom> {
-    let leader = cluster.replicas.iter().find(|replica| Some(replica.node) == cluster.leader)?;
+    let leader = cluster.controllers.iter().find(|controller| Some(controller.node) == cluster.leader)?;
     let v1::HostAccess { shares_ca, removed, trusting, trusting_count } =
         leader.reachable()?.host_access.as_ref()?;
     let replace = "run `asterctl pki replace-host-ca`".to_owned();

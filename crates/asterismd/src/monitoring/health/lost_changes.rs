@@ -7,7 +7,7 @@ use super::{Harm, Kind, Object, Symptom};
 
 pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     let found = all(cluster).map(|lost| {
-        let source = match lost.replicas.first() {
+        let source = match lost.controllers.first() {
             Some(node) => format!(
                 "stop all controllers and run `asterismd recover` on controller {node}, which loses the others' later changes"
             ),

@@ -1,4 +1,4 @@
-//! Checks of the replicas' machines: load, disks, backups, clocks and certificates.
+//! Checks of the controllers' machines: load, disks, backups, clocks and certificates.
 
 use std::collections::BTreeSet;
 
@@ -27,15 +27,15 @@ const OVERLOAD_SECONDS: u64 = 30;
 pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     let mut found: Vec<Symptom> = replicated_clock(cluster).into_iter().collect();
     let clocks = Clocks::of(cluster);
-    for replica in &cluster.replicas {
-        let Some(status) = replica.reachable() else { continue };
+    for controller in &cluster.controllers {
+        let Some(status) = controller.reachable() else { continue };
         let Some(vitals) = &status.vitals else { continue };
-        let about = Object::Controller(replica.node);
+        let about = Object::Controller(controller.node);
         found.extend(overload(&about, vitals));
         found.extend(disk(&about, vitals));
         let cause = status.hung_disk().map(|_| about.alarm_id(Kind::DiskHangs));
         found.extend(backups(&about, vitals).map(|symptom| Symptom { cause, ..symptom }));
-        found.extend(clocks.examine(&about, replica));
+        found.extend(clocks.examine(&about, controller));
         found.extend(vitals.certificates.iter().filter_map(|it| certificate(&about, vitals.now_ms, it)));
         found.extend(credential_files(&about, vitals));
     }
@@ -88,14 +88,14 @@ fn backups(about: &Object, vitals: &v1::Vitals) -> Option<Symptom> {
 struct Clocks {
     /// The nodes that are too far from the majority's time.
     off: BTreeSet<u64>,
-    /// The name of the reference clock. `ahead` is its offset from the contacted replica.
+    /// The name of the reference clock. `ahead` is its offset from the contacted controller.
     reference: &'static str,
     ahead: i64,
 }
 
 impl Clocks {
     fn of(cluster: &v1::ClusterStatus) -> Self {
-        let voters = cluster.replicas.iter().filter(|replica| replica.is_voter);
+        let voters = cluster.controllers.iter().filter(|controller| controller.is_voter);
         let ahead = voters.clone().filter_map(|it| Some((NodeId(it.node), it.clock_ahead_ms?))).collect();
         let compared = ComparedClocks::of(&ahead, voters.count()).unwrap_or_default();
         let off: BTreeSet<u64> = compared.off.keys().map(|node| node.0).collect();
@@ -105,11 +105,11 @@ impl Clocks {
         Self { off, reference: "the majority's", ahead: compared.agreed }
     }
 
-    fn examine(&self, about: &Object, replica: &v1::Replica) -> Option<Symptom> {
-        let ahead = replica.clock_ahead_ms?.saturating_sub(self.ahead);
-        let uncertainty = i64::from(replica.round_trip_ms.unwrap_or(0) / 2);
+    fn examine(&self, about: &Object, controller: &v1::Controller) -> Option<Symptom> {
+        let ahead = controller.clock_ahead_ms?.saturating_sub(self.ahead);
+        let uncertainty = i64::from(controller.round_trip_ms.unwrap_or(0) / 2);
         let least_offset = (ahead.saturating_abs() - uncertainty).max(0);
-        let is_off = self.off.contains(&replica.node);
+        let is_off = self.off.contains(&controller.node);
         if !is_off && least_offset < CLOCK_WARNING_MS {
             return None;
         }
@@ -125,9 +125,11 @@ impl Clocks {
 
 /// Checks the clock of the replicated state, which dates events and the audit trail.
 fn replicated_clock(cluster: &v1::ClusterStatus) -> Option<Symptom> {
-    let now =
-        cluster.replicas.iter().filter_map(|replica| Some(replica.reachable()?.vitals.as_ref()?.now_ms));
-    // Use the earliest clock, so that a replica whose clock is ahead can't hide the problem.
+    let now = cluster
+        .controllers
+        .iter()
+        .filter_map(|controller| Some(controller.reachable()?.vitals.as_ref()?.now_ms));
+    // Use the earliest clock, so that a controller whose clock is ahead can't hide the problem.
     let ahead = cluster.clock_ms.saturating_sub(now.min()?);
     if ahead <= CLOCK_TOLERANCE_MS {
         return None;

@@ -28,7 +28,7 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
         let remedy = format!("{step}, or run `asterctl controller remove {node}`");
         forgotten(Check::QuorumCritical, Object::Controller(node), remedy)
     };
-    let drained = cluster.replicas.iter().filter(|replica| replica.is_drained);
+    let drained = cluster.controllers.iter().filter(|controller| controller.is_drained);
     let drained = drained
         .filter_map(|it| of_controller(it.node, format!("run `asterctl controller undrain {}`", it.node)));
     let invited = cluster.invited.iter().filter_map(|it| of_controller(it.node, "start it".into()));

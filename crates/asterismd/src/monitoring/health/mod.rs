@@ -21,7 +21,7 @@ mod networks;
 mod plain_tcp;
 mod pools;
 mod reach;
-mod replicas;
+mod sites;
 #[cfg(test)]
 mod tests;
 mod webhooks;
@@ -30,7 +30,7 @@ use asterism_api::v1;
 use asterism_client::health::{
     Check, Effect, Harm, Kind, Message, Object, Place, Severity, Silence, Symptom, Vm,
 };
-pub use controllers::fold_controllers;
+pub use sites::fold_controllers;
 
 /// The input of all health checks.
 #[derive(Debug)]
@@ -56,7 +56,7 @@ pub fn examine(facts: &Facts) -> Vec<Symptom> {
 /// The symptoms, worst first, and else in the order of the facts. The first of several symptoms stands for
 /// their alarm, so no name may decide this order.
 pub fn find(facts: &Facts) -> Vec<Symptom> {
-    let mut found = replicas::examine(&facts.cluster);
+    let mut found = controllers::examine(&facts.cluster);
     found.extend(elections::examine(&facts.cluster));
     found.extend(lost_changes::examine(&facts.cluster));
     found.extend(machines::examine(&facts.cluster));
@@ -67,7 +67,7 @@ pub fn find(facts: &Facts) -> Vec<Symptom> {
     found.extend(reach::examine(&facts.cluster));
     found.extend(reach::blame_leader(facts, networks::examine(facts)));
     found.extend(maintenance::examine(facts));
-    replicas::judge_standstill(&facts.cluster, &mut found);
+    controllers::judge_standstill(&facts.cluster, &mut found);
     let mut found = causes::fold(found);
     fold_controllers(&facts.cluster, &facts.cluster.lost_with, &mut found);
     for symptom in &mut found {

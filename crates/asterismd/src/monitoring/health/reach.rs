@@ -8,7 +8,7 @@ const RUNBOOK: &str = "OPERATIONS: A controller does not reach the hosts";
 
 /// Warns about controllers that would lack, as the next leader, what the current one has.
 pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
-    let status = |node| cluster.replicas.iter().find(|replica| replica.node == node)?.reachable();
+    let status = |node| cluster.controllers.iter().find(|controller| controller.node == node)?.reachable();
     let reach = cluster.leader.and_then(|leader| status(leader)?.vitals.as_ref()?.reach.as_ref());
     let unreached = reach.into_iter().flat_map(|reach| &reach.unreached);
     unreached.filter(|it| status(it.node).is_some()).filter_map(|it| warning(cluster, it)).collect()

@@ -9,7 +9,7 @@ use asterism_raft::Replica;
 
 use crate::leader::{LeaderView, LeadingView};
 
-/// Changes that hosts have; `None` if there are none, or this replica does not lead.
+/// Changes that hosts have; `None` if there are none, or this controller does not lead.
 pub fn on_hosts(state: &NetworkState, view: &LeaderView) -> Option<v1::LostChanges> {
     let lost = &view.leading.as_ref()?.lost_changes;
     let hosts = lost.keys().map(|host| state.host_label(*host)).collect();
@@ -17,15 +17,15 @@ pub fn on_hosts(state: &NetworkState, view: &LeaderView) -> Option<v1::LostChang
     Some(v1::LostChanges { hosts, backup_at_ms, ..describe(state, lost.values())? })
 }
 
-/// Changes that refused replicas have.
-pub fn on_replicas(replica: &Replica, state: &NetworkState) -> Option<v1::LostChanges> {
-    let lost = versions_of_replicas(replica, state);
-    let replicas = lost.keys().map(|node| node.0).collect();
-    Some(v1::LostChanges { replicas, ..describe(state, lost.values())? })
+/// Changes that refused controllers have.
+pub fn on_controllers(replica: &Replica, state: &NetworkState) -> Option<v1::LostChanges> {
+    let lost = versions_of_controllers(replica, state);
+    let controllers = lost.keys().map(|node| node.0).collect();
+    Some(v1::LostChanges { controllers, ..describe(state, lost.values())? })
 }
 
 /// The refused members that have changes which the state lacks, with the version of each.
-pub fn versions_of_replicas(replica: &Replica, state: &NetworkState) -> BTreeMap<NodeId, StateVersion> {
+pub fn versions_of_controllers(replica: &Replica, state: &NetworkState) -> BTreeMap<NodeId, StateVersion> {
     let status = replica.status();
     let belongs =
         |node: &NodeId| status.member(*node).is_some() || state.membership().renewing().contains_key(node);

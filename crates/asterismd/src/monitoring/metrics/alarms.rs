@@ -4,7 +4,7 @@ use asterism_model::{NetworkState, Timestamp};
 
 use super::Sheet;
 
-/// `state` is `None` unless this replica leads.
+/// `state` is `None` unless this controller leads.
 pub(super) fn fill(sheet: &mut Sheet, state: Option<&NetworkState>, now: Timestamp) {
     let rows = state.into_iter().flat_map(|state| {
         let alarms = state.alarms();

@@ -7,7 +7,7 @@ use prometheus_client::metrics::counter::Counter;
 use super::Sheet;
 use crate::{
     base::clock::Clock,
-    replica::vitals::{Process, Vitals},
+    controller::vitals::{Process, Vitals},
 };
 
 pub(super) fn fill(sheet: &mut Sheet, vitals: &Vitals, clock: &Clock) {
@@ -34,7 +34,7 @@ pub(super) fn fill(sheet: &mut Sheet, vitals: &Vitals, clock: &Clock) {
         seconds(clock.started_at().0),
     );
     let disk = vitals.disk();
-    let disk_bytes = |of: fn(crate::replica::vitals::Disk) -> u64| disk.map(|disk| ([], of(disk) as f64));
+    let disk_bytes = |of: fn(crate::controller::vitals::Disk) -> u64| disk.map(|disk| ([], of(disk) as f64));
     sheet.gauges(
         "asterism_disk_free_bytes",
         "Free space on the disk under data_dir",

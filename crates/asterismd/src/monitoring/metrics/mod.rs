@@ -1,7 +1,7 @@
-//! A replica's Prometheus metrics.
+//! A controller's Prometheus metrics.
 //!
 //! [`Counters`] are incremented where the work happens. Everything else is read at each scrape from the
-//! replica, the replicated state and the leader's view, so it is never outdated. Names follow Prometheus'
+//! controller, the replicated state and the leader's view, so it is never outdated. Names follow Prometheus'
 //! conventions: base units, and `_total` for counters.
 
 mod alarms;
@@ -28,9 +28,9 @@ pub use sheet::{Definition, Sheet};
 
 use crate::{
     base::{clock::Clock, counters::Counters},
+    controller::vitals::Vitals,
     leader::LeaderWatch,
     monitoring::agreement::Compared,
-    replica::vitals::Vitals,
 };
 
 /// The sources of the metrics.
@@ -41,7 +41,7 @@ pub struct Metrics {
     pub view: LeaderWatch,
     pub counters: Counters,
     pub vitals: Vitals,
-    /// The result of the last comparison of the replicas.
+    /// The result of the last comparison of the controllers.
     pub compared: watch::Receiver<Compared>,
 }
 

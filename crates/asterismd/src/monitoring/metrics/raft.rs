@@ -101,7 +101,7 @@ pub(super) fn timeouts(sheet: &mut Sheet, timeouts: &Timeouts) {
     );
 }
 
-/// The result of the last comparison of the replicas' states.
+/// The result of the last comparison of the controllers' states.
 pub(super) fn agreement(sheet: &mut Sheet, compared: &Compared) {
     sheet.gauge(
         "asterism_replicas_diverged",

@@ -1,4 +1,4 @@
-//! Compares the files that name metrics with a scrape of a replica without hosts.
+//! Compares the files that name metrics with a scrape of a controller without hosts.
 
 use std::{collections::BTreeSet, fs, net::SocketAddr, path::Path, sync::Arc};
 
@@ -14,8 +14,8 @@ use tokio::{
 
 use super::*;
 use crate::{
+    controller::vitals::Vitals,
     leader::{LeaderView, LeadingView},
-    replica::vitals::Vitals,
 };
 
 /// A cluster of one that is not initialised yet.

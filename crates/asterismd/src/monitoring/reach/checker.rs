@@ -1,4 +1,4 @@
-//! Tries new connections from this replica, with the files that it would use as leader.
+//! Tries new connections from this controller, with the files that it would use as leader.
 
 use std::{error::Error, time::Duration};
 
@@ -61,7 +61,7 @@ impl Checker {
         open_secret(state, self.credentials.borrow().credentials.keys.as_ref()).map(drop)
     }
 
-    /// `None` if this replica's state lacks the target.
+    /// `None` if this controller's state lacks the target.
     async fn check(&self, target: Target) -> Option<Result<(), String>> {
         let state = self.replica.read_stale().state;
         let own = self.credentials.borrow().credentials.clone();

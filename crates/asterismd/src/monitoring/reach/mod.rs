@@ -1,7 +1,7 @@
 //! Keeps leadership with a controller that reaches the hosts, and finds those that do not (ADR 47).
 //!
-//! Every replica has a [`Checker`], which works only on request. The leader's [`Scout`] makes the requests.
-//! [`asterism_planner::reach`] decides.
+//! Every controller has a [`Checker`], which works only on request. The leader's [`Scout`] makes the
+//! requests. [`asterism_planner::reach`] decides.
 
 mod checker;
 mod scout;

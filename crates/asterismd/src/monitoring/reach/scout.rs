@@ -38,14 +38,14 @@ const TRANSIT: Duration = Duration::from_secs(2);
 /// The leader checks only the first targets itself, since each handshake takes CPU time from its work.
 const OWN_TARGETS: usize = 32;
 
-/// Works while this replica leads.
+/// Works while this controller leads.
 pub struct Scout {
     pub consensus: Consensus,
     pub statuses: Statuses,
     pub peers: PeerClients,
     pub checker: Checker,
     pub view: LeaderWatch,
-    /// For this replica's status.
+    /// For this controller's status.
     pub found: watch::Sender<v1::Reach>,
 }
 

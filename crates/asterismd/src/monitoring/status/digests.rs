@@ -1,4 +1,4 @@
-//! This replica's recent digests: after each marked entry, and whenever the log is idle.
+//! This controller's recent digests: after each marked entry, and whenever the log is idle.
 
 use std::{
     collections::BTreeMap,
@@ -9,7 +9,7 @@ use asterism_model::stored;
 use asterism_raft::{Replica, View};
 use tokio::sync;
 
-/// Enough digests that replicas which apply at different speeds have one index in common.
+/// Enough digests that controllers which apply at different speeds have one index in common.
 const KEPT: usize = 32;
 
 /// Clones are the same memory.

@@ -1,4 +1,4 @@
-//! Notes when this replica has no contact with a leader or, as the leader, with a majority.
+//! Notes when this controller has no contact with a leader or, as the leader, with a majority.
 
 use std::time::Duration;
 

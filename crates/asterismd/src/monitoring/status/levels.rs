@@ -5,13 +5,13 @@ use asterism_model::FeatureLevel;
 
 use super::MemberReport;
 
-/// The highest level that any replica supports.
+/// The highest level that any controller supports.
 pub fn highest(members: &[MemberReport]) -> u32 {
     let known = members.iter().filter_map(|(_, answer)| answer.as_ref().ok()).map(level_of);
     known.max().unwrap_or_default().max(FeatureLevel::HIGHEST.number())
 }
 
-/// The highest level that all answering replicas support.
+/// The highest level that all answering controllers support.
 pub fn lowest(members: &[MemberReport]) -> FeatureLevel {
     let known = members.iter().filter_map(|(_, answer)| answer.as_ref().ok());
     known.filter_map(|status| level_of(status).try_into().ok()).min().unwrap_or(FeatureLevel::HIGHEST)
@@ -30,7 +30,7 @@ pub fn behind(members: &[MemberReport], level: u32) -> Vec<String> {
     messages.collect()
 }
 
-fn level_of(status: &v1::ReplicaStatus) -> u32 {
+fn level_of(status: &v1::ControllerStatus) -> u32 {
     status.feature_level.max(FeatureLevel::FIRST.number())
 }
 
@@ -43,16 +43,16 @@ mod tests {
 
     fn member(node: u64, answer: Result<u32, &str>) -> MemberReport {
         let peer = Peer { node: NodeId(node), address: format!("10.0.0.{node}:7400") };
-        let status = |feature_level| v1::ReplicaStatus {
+        let status = |feature_level| v1::ControllerStatus {
             feature_level,
             version: "0.1.0".into(),
-            ..v1::ReplicaStatus::default()
+            ..v1::ControllerStatus::default()
         };
         (peer, answer.map(status).map_err(str::to_owned))
     }
 
     #[test]
-    fn older_and_silent_replicas_are_named() {
+    fn older_and_silent_controllers_are_named() {
         let own = FeatureLevel::HIGHEST.number();
         let members = [member(1, Ok(own)), member(2, Ok(0)), member(3, Err("connection refused"))];
         assert_eq!(
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_whose_disk_hangs_is_named() {
+    fn a_controller_whose_disk_hangs_is_named() {
         let mut hung = member(2, Ok(1));
         hung.1.as_mut().unwrap().vitals = Some(v1::Vitals { hung_disk: "/d".into(), ..Default::default() });
         assert_eq!(behind(&[hung], 1), ["the disk of controller 2 at 10.0.0.2:7400 hangs"]);

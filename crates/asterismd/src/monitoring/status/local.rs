@@ -1,4 +1,4 @@
-//! The status that this replica reports about itself.
+//! The status that this controller reports about itself.
 
 use asterism_api::v1;
 use asterism_model::{FeatureLevel, NetworkState};
@@ -9,16 +9,16 @@ use super::{Digests, RECENT_LEADERS, isolation::Isolation};
 use crate::{
     access::SeenCallers,
     base::clock::Clock,
+    controller::vitals::{Process, Vitals},
     keys::{
         credentials::{CredentialState, Credentials},
         secrets::Keyring,
     },
     leader::LeaderWatch,
     monitoring::live::{self, losses},
-    replica::vitals::{Process, Vitals},
 };
 
-/// The sources of this replica's status.
+/// The sources of this controller's status.
 pub struct LocalStatus {
     pub replica: Replica,
     pub clock: Clock,
@@ -47,7 +47,7 @@ fn host_access(state: &NetworkState, credentials: &Credentials) -> Option<v1::Ho
 }
 
 impl LocalStatus {
-    pub(super) async fn collect(&self) -> v1::ReplicaStatus {
+    pub(super) async fn collect(&self) -> v1::ControllerStatus {
         let status = self.replica.status();
         let view = self.replica.read_stale();
         let now = self.clock.seconds();
@@ -55,7 +55,7 @@ impl LocalStatus {
         let certificate_ends = u64::try_from(standing.credentials.ends()).unwrap_or(0);
         let (shown, leads) = (self.view.borrow().clone(), status.role == Role::Leader);
         let refused = self.replica.refused_members().into_iter();
-        v1::ReplicaStatus {
+        v1::ControllerStatus {
             role: match status.role {
                 Role::Leader => v1::Role::Leader,
                 Role::Follower => v1::Role::Follower,
@@ -93,7 +93,7 @@ impl LocalStatus {
             other_history: shown
                 .leading
                 .as_ref()
-                .and_then(|_| losses::on_replicas(&self.replica, &view.state)),
+                .and_then(|_| losses::on_controllers(&self.replica, &view.state)),
             loss_unknown: losses::unknown(&view.state, shown.leading.as_ref())
                 .filter(|_| leads)
                 .unwrap_or_default()

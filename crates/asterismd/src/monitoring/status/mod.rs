@@ -1,4 +1,4 @@
-//! Collects the status of this replica and of the other members, and compares their clocks.
+//! Collects the status of this controller and of the other members, and compares their clocks.
 
 mod digests;
 pub mod isolation;
@@ -19,17 +19,17 @@ pub use local::LocalStatus;
 
 use crate::base::peers::PeerClients;
 
-/// How long another replica may take to report its status, on top of the round trip. Shorter than clients
-/// wait, so that a frozen replica delays nobody.
+/// How long another controller may take to report its status, on top of the round trip. Shorter than clients
+/// wait, so that a frozen controller delays nobody.
 const ASK_DEADLINE: Duration = Duration::from_secs(1);
 
 /// The time within which changes of the leader are counted.
 pub const RECENT_LEADERS: Duration = Duration::from_secs(600);
 
 /// A member with its status, or why it has none.
-pub type MemberReport = (Peer, Result<v1::ReplicaStatus, String>);
+pub type MemberReport = (Peer, Result<v1::ControllerStatus, String>);
 
-/// Asks replicas for their status.
+/// Asks controllers for their status.
 #[derive(Clone)]
 pub struct Statuses {
     node: NodeId,
@@ -42,11 +42,11 @@ impl Statuses {
         Self { node, local: Arc::new(local), peers }
     }
 
-    pub async fn own_status(&self) -> v1::ReplicaStatus {
+    pub async fn own_status(&self) -> v1::ControllerStatus {
         self.local.collect().await
     }
 
-    pub async fn ask(&self, peer: &Peer) -> Result<v1::ReplicaStatus, String> {
+    pub async fn ask(&self, peer: &Peer) -> Result<v1::ControllerStatus, String> {
         let mut admin = self.peers.admin(peer).map_err(|error| error.to_string())?;
         let mut request = Request::new(v1::GetClusterStatusRequest { local: true, diagnosis: None });
         let deadline = ASK_DEADLINE + self.local.replica.timeouts().round_trip(peer.node);
@@ -62,7 +62,7 @@ impl Statuses {
             Err(_) => return Err(format!("no answer within {deadline:.0?}")),
         };
         answer
-            .replicas
+            .controllers
             .into_iter()
             .filter(|replica| replica.node == peer.node.0)
             .find_map(|replica| replica.reachable().cloned())
@@ -93,9 +93,9 @@ impl Statuses {
         asked
     }
 
-    /// How far another replica's clock is ahead of this machine's, assuming that it was read in the middle of
-    /// the round trip.
-    pub fn clock_of(&self, status: &v1::ReplicaStatus, trip: Duration) -> (Option<i64>, Option<u32>) {
+    /// How far another controller's clock is ahead of this machine's, assuming that it was read in the middle
+    /// of the round trip.
+    pub fn clock_of(&self, status: &v1::ControllerStatus, trip: Duration) -> (Option<i64>, Option<u32>) {
         let trip_ms = u32::try_from(trip.as_millis()).unwrap_or(u32::MAX);
         let ahead = status.vitals.as_ref().and_then(|vitals| {
             let then = self.local.clock.machine().0.saturating_sub(u64::from(trip_ms / 2));

@@ -1,6 +1,7 @@
 //! Posts the events of alarms to webhooks (ADR 54). Each webhook has a task, and nothing waits for it.
 //!
-//! The leader posts what the state lists, and then records that. Any replica posts its own lack of a quorum.
+//! The leader posts what the state lists, and then records that. Any controller posts its own lack of a
+//! quorum.
 
 mod message;
 mod own_alarm;
@@ -126,8 +127,8 @@ impl Courier {
     }
 
     fn follow(&self, own: &mut OwnAlarm) {
-        let Consensus { node, clock, replica, .. } = &self.consensus;
-        if replica.removed_by().is_some() {
+        let Consensus { node, clock, controller, .. } = &self.consensus;
+        if controller.removed_by().is_some() {
             own.end(clock.wall(), clock);
         } else if self.consensus.status().member(*node).is_some() {
             own.follow(*self.isolation.borrow(), self.consensus.status().hung_disks(), clock);
@@ -189,7 +190,7 @@ impl Courier {
         }
     }
 
-    /// `None` unless this replica leads a majority.
+    /// `None` unless this controller leads a majority.
     fn epoch(&self) -> Option<u64> {
         self.isolation.borrow().until?;
         Some(self.view.borrow().leading.as_ref()?.epoch)

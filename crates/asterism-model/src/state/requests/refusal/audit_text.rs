@@ -1,6 +1,6 @@
 //! The wording of refusals in the audit trail, where it differs from the message for users.
 //!
-//! These texts must not change: replicas of two versions would have different states during an upgrade.
+//! These texts must not change: controllers of two versions would have different states during an upgrade.
 
 use super::{Refusal, and_ipsec};
 use crate::state::networks::encryption::EncryptionObstacle;
@@ -110,7 +110,7 @@ impl Refusal {
             Self::HostOutOfService { host } => {
                 format!("host `{host}` is disabled in its pool, or not listed there, and so no center")
             }
-            Self::HostDisabled { host } => format!(
+            Self::HostDrained { host } => format!(
                 "host `{host}` is disabled, and so no center; `asterctl host undrain {host}` makes it one \
                  that may be"
             ),

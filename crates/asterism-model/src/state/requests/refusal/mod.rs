@@ -93,7 +93,7 @@ pub enum Refusal {
     #[error("host: the name `{host}` is taken; choose another{}", or_update(host, *.can_be_updated))]
     HostNameTaken {
         host: HostRef,
-        /// Whether every replica knows how to change a host in place.
+        /// Whether every controller knows how to change a host in place.
         #[serde(default, skip_serializing_if = "is_default")]
         can_be_updated: bool,
     },
@@ -226,7 +226,8 @@ pub enum Refusal {
     #[error("host `{host}` can't be a center: its pool has disabled it, or does not list it")]
     HostOutOfService { host: HostRef },
     #[error("host `{host}` can't be a center: it is drained; run `asterctl host undrain {host}` first")]
-    HostDisabled { host: HostRef },
+    #[serde(rename = "host_disabled")]
+    HostDrained { host: HostRef },
     #[error(
         "pool `{pool}` of network `{network}` has no star-center yet; see `asterctl explain {network}` for what it waits for"
     )]

@@ -66,7 +66,7 @@ fn leaders_work(phase: &Phase, waiting: &str) -> String {
 fn standing(host: &Host) -> Option<&'static str> {
     match host.standing {
         Standing::Enabled => None,
-        Standing::Disabled => {
+        Standing::Drained => {
             Some("drained: it carries its networks, and has no role in them until `asterctl host undrain`")
         }
         Standing::Leaving => Some("leaving: removed once nothing of Asterism is left on it"),

@@ -4,8 +4,8 @@ mod renaming;
 
 use asterism_api::v1::{
     self,
+    controller::Status,
     problem::{Kind, Severity},
-    replica::Status,
 };
 use asterism_model::{
     Command, Operation,
@@ -94,8 +94,8 @@ fn broken(kind: Kind) -> v1::Problem {
     }
 }
 
-fn status(cluster: &mut v1::ClusterStatus, node: usize) -> &mut v1::ReplicaStatus {
-    let Some(Status::Reachable(status)) = &mut cluster.replicas[node - 1].status else { unreachable!() };
+fn status(cluster: &mut v1::ClusterStatus, node: usize) -> &mut v1::ControllerStatus {
+    let Some(Status::Reachable(status)) = &mut cluster.controllers[node - 1].status else { unreachable!() };
     status
 }
 
@@ -132,8 +132,8 @@ fn faults_of_controllers_have_one_start_and_one_end() {
         ("disk_hangs", |it| vitals(it, 2).hung_disk = "/var/lib/asterism".into()),
         ("leader_overloaded", |it| vitals(it, 1).backlog_seconds = 30),
         ("frequent_elections", |it| it.recent_leaders = 10),
-        ("wrong_clock", |it| it.replicas[1].clock_ahead_ms = Some(900)),
-        ("controller_refused", |it| it.replicas[1].refused = "it lost data".into()),
+        ("wrong_clock", |it| it.controllers[1].clock_ahead_ms = Some(900)),
+        ("controller_refused", |it| it.controllers[1].refused = "it lost data".into()),
         ("controller_behind", |it| status(it, 2).lag = Some(5000)),
         ("controller_copied", |it| status(it, 1).duplicates = vec![2]),
         ("states_differ", |it| status(it, 2).digest = "bb".into()),
@@ -252,7 +252,7 @@ fn an_alarm_does_not_end_while_nobody_could_see_it() {
     assert_eq!(leader.run(10, &[broken(Kind::Drift), broken(Kind::CutOff)]).len(), 3);
     (leader.tracker, leader.facts) = (Tracker::default(), healthy());
     assert_eq!(leader.texts(16, &[]), "");
-    leader.facts.cluster.replicas[2].status = Some(Status::Unreachable("refused".into()));
+    leader.facts.cluster.controllers[2].status = Some(Status::Unreachable("refused".into()));
     assert!(leader.run(100, &[broken(Kind::Unreachable)]).iter().all(|it| it.kind == "alarm_began"));
     leader.facts = healthy();
     assert_eq!(leader.run(10, &[]).len(), 5);
@@ -344,7 +344,7 @@ fn lost_site() -> [v1::Problem; 1] {
 }
 
 fn lose_controller(leader: &mut Leader) {
-    leader.facts.cluster.replicas[2].status = Some(Status::Unreachable("no answer within 2s".into()));
+    leader.facts.cluster.controllers[2].status = Some(Status::Unreachable("no answer within 2s".into()));
 }
 
 #[test]

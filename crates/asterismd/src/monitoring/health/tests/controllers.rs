@@ -64,7 +64,7 @@ fn the_check_of_the_quorum_only_warns_of_a_lost_site() {
 fn the_risk_from_two_faults_is_an_alarm_of_its_own() {
     let mut facts = lost_site();
     for node in [4, 5] {
-        facts.cluster.replicas.push(v1::Replica { node, ..facts.cluster.replicas[1].clone() });
+        facts.cluster.controllers.push(v1::Controller { node, ..facts.cluster.controllers[1].clone() });
     }
     lose(&mut facts, 4);
     assert_eq!(ids(&facts), [SITE, "quorum_at_risk:cluster", "controller_down:controller/4"]);
@@ -77,7 +77,7 @@ fn nagios_gets_the_worst_finding_in_its_first_line_and_no_bar() {
     let text = |checks, facts| DiagnosisView::of(checks, examine(&facts)).text_for_nagios();
     assert_eq!(text(Check::ALL, healthy()), "ASTERISM OK - nothing is wrong\n");
     let mut facts = lost_site();
-    facts.cluster.replicas[1].clock_ahead_ms = Some(-2500);
+    facts.cluster.controllers[1].clock_ahead_ms = Some(-2500);
     expect![[r#"
         ASTERISM CRITICAL - affected VMs: a¦b OK (blue), db (blue), mail (blue) and 1 more; pool p1 is unreachable: none of its 2 hosts reports (No route to host); also: cluster: 2 of 3 voters answer: one more failure loses the quorum; controller 3: does not answer at 10.0.0.3:7400; do: check its link (in all: 1 critical, 1 warning)
         warning: controller 2: its clock is 2500 ms behind the clock of the contacted controller; do: run chrony or another NTP client on every controller

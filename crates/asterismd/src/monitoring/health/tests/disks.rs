@@ -26,7 +26,7 @@ fn a_hung_disk_is_one_warning_that_takes_the_margin() {
 fn a_cluster_that_can_store_nothing_is_critical() {
     let (mut one_down, mut alone) = (hung(&[1]), hung(&[1]));
     lose(&mut one_down, 3);
-    alone.cluster.replicas.truncate(1);
+    alone.cluster.controllers.truncate(1);
     for (facts, cause) in [
         (one_down, "1 of 3 voters works (the disk of controller 1 hangs)"),
         (alone, "0 of 1 voters work (the disk of controller 1 hangs)"),

@@ -9,7 +9,7 @@ fn alarms(facts: &Facts) -> Vec<String> {
 #[test]
 fn a_drained_controller_is_only_missing_redundancy_until_it_is_forgotten() {
     let mut facts = healthy();
-    facts.cluster.replicas[2].is_drained = true;
+    facts.cluster.controllers[2].is_drained = true;
     facts.hosts[0].set_standing(v1::Standing::Disabled);
     lose(&mut facts, 3);
     let lasting = |seconds| ["controller/3", "host/p1/a"].map(|key| (key.to_owned(), seconds)).into();

@@ -7,7 +7,7 @@ mod maintenance;
 mod pools;
 mod shared;
 
-use asterism_api::v1::{self, problem, replica};
+use asterism_api::v1::{self, controller, problem};
 use expect_test::{Expect, expect};
 
 use super::{fixture::*, *};
@@ -17,17 +17,17 @@ use asterism_client::{
     view::{View, diagnosis::DiagnosisView, overview::OverviewView},
 };
 
-/// The status of a replica that answers.
-fn status(facts: &mut Facts, node: usize) -> &mut v1::ReplicaStatus {
-    match &mut facts.cluster.replicas[node - 1].status {
-        Some(replica::Status::Reachable(status)) => status,
+/// The status of a controller that answers.
+fn status(facts: &mut Facts, node: usize) -> &mut v1::ControllerStatus {
+    match &mut facts.cluster.controllers[node - 1].status {
+        Some(controller::Status::Reachable(status)) => status,
         other => panic!("{other:?}"),
     }
 }
 
 fn lose(facts: &mut Facts, node: usize) {
     let why = "connection refused".to_owned();
-    facts.cluster.replicas[node - 1].status = Some(replica::Status::Unreachable(why));
+    facts.cluster.controllers[node - 1].status = Some(controller::Status::Unreachable(why));
 }
 
 /// The diagnosis as a client gets it.
@@ -42,7 +42,7 @@ fn check(facts: &Facts, expected: Expect) {
 fn faulty() -> Facts {
     let mut facts = healthy();
     lose(&mut facts, 3);
-    facts.cluster.replicas[1].clock_ahead_ms = Some(-2500);
+    facts.cluster.controllers[1].clock_ahead_ms = Some(-2500);
     let its = status(&mut facts, 2).vitals.as_mut().unwrap();
     its.disk = Some(v1::Disk { size_bytes: 20 << 30, free_bytes: 100 << 20, free_min_bytes: 512 << 20 });
     its.certificates[0].ends_ms = NOW_MS + 9 * DAY_MS;
@@ -145,13 +145,13 @@ fn expiring_client_certificates_are_named() {
 }
 
 #[test]
-fn every_replica_names_the_same_wrong_clock() {
+fn every_controller_names_the_same_wrong_clock() {
     const FAR: i64 = 20 * DAY_MS as i64;
     for (asked, ahead) in [(1, [0, FAR, 0]), (2, [-FAR, 0, -FAR])] {
         let mut facts = healthy();
         facts.cluster.node = asked;
-        for (replica, ahead) in facts.cluster.replicas.iter_mut().zip(ahead) {
-            replica.clock_ahead_ms = Some(ahead);
+        for (controller, ahead) in facts.cluster.controllers.iter_mut().zip(ahead) {
+            controller.clock_ahead_ms = Some(ahead);
         }
         check(
             &facts,
@@ -184,7 +184,7 @@ fn lost_changes_are_reported_with_time_and_remedies() {
         newest_revision: 812,
         kept_at_ms: NOW_MS - DAY_MS,
         kept_revision: 790,
-        replicas: Vec::new(),
+        controllers: Vec::new(),
     });
     check(
         &facts,
@@ -226,7 +226,7 @@ fn checks_that_need_a_leader_are_unknown_without_a_quorum() {
 }
 
 #[test]
-fn different_digests_are_critical_even_if_replicas_lag() {
+fn different_digests_are_critical_even_if_controllers_lag() {
     let mut facts = healthy();
     status(&mut facts, 3).digest = "bb".into();
     check(
@@ -275,8 +275,8 @@ fn severities_change_at_their_thresholds() {
     assert_eq!([ends(2), ends(-1)], ["certs critical", "certs critical"]);
     let ahead = |ms: i64, trip: u32| {
         of(&|facts| {
-            facts.cluster.replicas[2].clock_ahead_ms = Some(ms);
-            facts.cluster.replicas[2].round_trip_ms = Some(trip);
+            facts.cluster.controllers[2].clock_ahead_ms = Some(ms);
+            facts.cluster.controllers[2].round_trip_ms = Some(trip);
         })
     };
     assert_eq!([ahead(499, 0), ahead(-500, 0), ahead(900, 1000)], ["ok", "clock warning", "ok"]);
@@ -292,7 +292,7 @@ fn severities_change_at_their_thresholds() {
     assert_eq!([free(1024), free(1023), free(511)], ["ok", "disk warning", "disk critical"]);
     assert_eq!(of(&|facts| status(facts, 2).lag = Some(1001)), "quorum-critical warning");
     assert_eq!(of(&|facts| facts.cluster.leader = None), "quorum-critical critical");
-    assert_eq!(of(&|facts| facts.cluster.replicas.truncate(2)), "quorum-critical note");
+    assert_eq!(of(&|facts| facts.cluster.controllers.truncate(2)), "quorum-critical note");
 }
 
 #[test]

@@ -12,7 +12,7 @@ use super::{DurationText, directory, duration};
 
 /// When files are written, and how long they are kept.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SnapshotPlan {
+pub struct BackupPlan {
     pub dir: PathBuf,
     /// `None`: never.
     pub every: Option<Duration>,
@@ -25,7 +25,7 @@ pub struct SnapshotPlan {
 /// `[snapshots]` of the configuration.
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields, default)]
-pub struct RawSnapshots {
+pub struct RawBackupPlan {
     dir: Option<PathBuf>,
     every: Option<DurationText>,
     keep: Option<usize>,
@@ -37,10 +37,10 @@ const EVERY: Duration = Duration::from_secs(3600);
 const KEEP: usize = 48;
 const MAX_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
 
-impl RawSnapshots {
+impl RawBackupPlan {
     /// # Errors
     /// Names the key, and what would be valid.
-    pub fn check(self, base: &Path, data_dir: &Path) -> anyhow::Result<SnapshotPlan> {
+    pub fn check(self, base: &Path, data_dir: &Path) -> anyhow::Result<BackupPlan> {
         let keep = self.keep.unwrap_or(KEEP);
         if keep == 0 {
             bail!("snapshots.keep: 0 would keep none; expected 1 or more, or every = \"never\"");
@@ -49,7 +49,7 @@ impl RawSnapshots {
             Some("never") => None,
             text => Some(duration("snapshots.every", text, EVERY)?),
         };
-        Ok(SnapshotPlan {
+        Ok(BackupPlan {
             dir: match self.dir {
                 Some(dir) => directory("snapshots.dir", &dir, base)?,
                 None => data_dir.join("backups"),
@@ -68,10 +68,10 @@ mod tests {
     #[test]
     fn a_bad_plan_names_its_key() {
         let check =
-            |raw: RawSnapshots| raw.check(Path::new("/etc"), Path::new("/var")).unwrap_err().to_string();
-        let keep = RawSnapshots { keep: Some(0), ..RawSnapshots::default() };
+            |raw: RawBackupPlan| raw.check(Path::new("/etc"), Path::new("/var")).unwrap_err().to_string();
+        let keep = RawBackupPlan { keep: Some(0), ..RawBackupPlan::default() };
         assert!(check(keep).starts_with("snapshots.keep: 0 would keep none"));
-        let every = RawSnapshots { every: Some("soon".into()), ..RawSnapshots::default() };
+        let every = RawBackupPlan { every: Some("soon".into()), ..RawBackupPlan::default() };
         assert!(check(every).starts_with("snapshots.every: `soon` is not a duration"));
     }
 }

@@ -21,7 +21,7 @@ use super::{
 };
 
 /// One controller.
-pub struct Replica {
+pub struct Controller {
     pub node: NodeId,
     /// Faults that keep the process killed.
     pub killed: BTreeSet<usize>,
@@ -51,13 +51,13 @@ pub struct Replica {
     deferred: Vec<Message>,
 }
 
-/// A message to a replica's process.
+/// A message to a controller's process.
 #[derive(Debug, Clone)]
 pub enum Message {
     Apply,
     /// It was elected.
     StartLeading,
-    /// Another replica knows a later term.
+    /// Another controller knows a later term.
     Deposed {
         term: u64,
     },
@@ -85,7 +85,7 @@ pub enum Message {
     },
 }
 
-impl Replica {
+impl Controller {
     pub fn new(node: NodeId) -> Self {
         let state = Arc::new(NetworkState::default());
         Self {
@@ -123,13 +123,13 @@ impl Replica {
 }
 
 impl World {
-    /// Sends something to a replica's process.
-    pub fn send(&mut self, delay: Duration, replica: usize, incarnation: u64, message: Message) {
-        self.later(delay, SimEvent::Message { replica, incarnation, message });
+    /// Sends something to a controller's process.
+    pub fn send(&mut self, delay: Duration, controller: usize, incarnation: u64, message: Message) {
+        self.later(delay, SimEvent::Message { controller, incarnation, message });
     }
 
-    pub fn deliver(&mut self, replica: usize, incarnation: u64, message: Message) {
-        let it = &mut self.replicas[replica];
+    pub fn deliver(&mut self, controller: usize, incarnation: u64, message: Message) {
+        let it = &mut self.controllers[controller];
         if it.incarnation != incarnation || !it.is_alive() {
             return;
         }
@@ -138,74 +138,74 @@ impl World {
             return;
         }
         match message {
-            Message::Apply => self.apply_some(replica),
-            Message::StartLeading => self.start_leading(replica),
-            Message::Deposed { term } => self.notice_deposition(replica, term),
-            Message::StopLeading { generation } => self.stop_leading(replica, generation),
-            Message::ClaimAnswered(answer) => self.take_claim(replica, answer),
+            Message::Apply => self.apply_some(controller),
+            Message::StartLeading => self.start_leading(controller),
+            Message::Deposed { term } => self.notice_deposition(controller, term),
+            Message::StopLeading { generation } => self.stop_leading(controller, generation),
+            Message::ClaimAnswered(answer) => self.take_claim(controller, answer),
             Message::ProposalAnswered { generation, operation, answer } => {
-                self.take_proposal(replica, generation, operation, answer)
+                self.take_proposal(controller, generation, operation, answer)
             }
-            Message::ShowState { generation } => self.show_state(replica, generation),
-            Message::Notify { generation, event } => self.notify(replica, generation, event),
-            Message::Wake { generation } => self.wake(replica, generation),
+            Message::ShowState { generation } => self.show_state(controller, generation),
+            Message::Notify { generation, event } => self.notify(controller, generation, event),
+            Message::Wake { generation } => self.wake(controller, generation),
         }
     }
 
-    /// Schedules applying the missing entries that the replica can receive.
-    pub fn apply_soon(&mut self, replica: usize) {
-        let it = &self.replicas[replica];
+    /// Schedules applying the missing entries that the controller can receive.
+    pub fn apply_soon(&mut self, controller: usize) {
+        let it = &self.controllers[controller];
         let lags = it.applied < self.consensus.entries.len() && !it.is_apply_due && it.is_alive();
-        if !lags || !self.receives_log(replica) {
+        if !lags || !self.receives_log(controller) {
             return;
         }
-        let delay = match (self.consensus.leader == Some(replica), it.slowed.is_empty()) {
+        let delay = match (self.consensus.leader == Some(controller), it.slowed.is_empty()) {
             (_, false) => self.rng.consensus.millis(50, 3_000),
             (true, true) => self.rng.consensus.micros(50, 1_000),
             (false, true) => self.rng.consensus.micros(500, 20_000),
         };
-        let it = &mut self.replicas[replica];
+        let it = &mut self.controllers[controller];
         it.is_apply_due = true;
         let incarnation = it.incarnation;
-        self.send(delay, replica, incarnation, Message::Apply);
+        self.send(delay, controller, incarnation, Message::Apply);
     }
 
-    fn receives_log(&self, replica: usize) -> bool {
-        self.consensus.leader.is_none_or(|leader| self.is_linked(leader, replica))
+    fn receives_log(&self, controller: usize) -> bool {
+        self.consensus.leader.is_none_or(|leader| self.is_linked(leader, controller))
     }
 
     /// Applies a piece of the log.
-    fn apply_some(&mut self, replica: usize) {
-        self.replicas[replica].is_apply_due = false;
-        if !self.receives_log(replica) {
+    fn apply_some(&mut self, controller: usize) {
+        self.controllers[controller].is_apply_due = false;
+        if !self.receives_log(controller) {
             return;
         }
         let end = self.consensus.entries.len();
-        let lag = end - self.replicas[replica].applied;
+        let lag = end - self.controllers[controller].applied;
         if lag > 60 && self.rng.consensus.chance(50) {
-            self.install_snapshot(replica);
+            self.install_snapshot(controller);
         }
-        let leads = self.consensus.leader == Some(replica);
+        let leads = self.consensus.leader == Some(controller);
         let piece = if leads { end } else { self.rng.consensus.index(12) + 1 };
-        let upto = end.min(self.replicas[replica].applied + piece);
-        while self.replicas[replica].applied < upto {
-            self.apply_next(replica);
+        let upto = end.min(self.controllers[controller].applied + piece);
+        while self.controllers[controller].applied < upto {
+            self.apply_next(controller);
         }
-        let it = &mut self.replicas[replica];
+        let it = &mut self.controllers[controller];
         if it.applied >= it.snapshot.0 + 50 {
             it.snapshot = (it.applied, encode_state(&it.state));
             self.tally.count("snapshots taken");
         }
-        self.show_state_soon(replica);
-        self.apply_soon(replica);
+        self.show_state_soon(controller);
+        self.apply_soon(controller);
     }
 
-    fn apply_next(&mut self, replica: usize) {
-        let it = &mut self.replicas[replica];
+    fn apply_next(&mut self, controller: usize) {
+        let it = &mut self.controllers[controller];
         let place = it.applied;
         let entry = &self.consensus.entries[place];
         let mut command = entry.command.clone();
-        let is_second = replica == 1;
+        let is_second = controller == 1;
         if self.broken == Some(Breakage::LocalApply) && is_second {
             command.at = Timestamp(command.at.0 + 1);
         }
@@ -215,7 +215,7 @@ impl World {
             if reply != entry.reply {
                 let why = format!(
                     "c{} answers entry {} with {reply:?}, another one with {:?}",
-                    replica + 1,
+                    controller + 1,
                     place + 1,
                     entry.reply
                 );
@@ -239,28 +239,29 @@ impl World {
         }
     }
 
-    /// A replica that lags far behind gets the leader's snapshot.
-    fn install_snapshot(&mut self, replica: usize) {
+    /// A controller that lags far behind gets the leader's snapshot.
+    fn install_snapshot(&mut self, controller: usize) {
         let Some(leader) = self.consensus.leader else { return };
-        let (index, bytes) = self.replicas[leader].snapshot.clone();
-        if index <= self.replicas[replica].applied {
+        let (index, bytes) = self.controllers[leader].snapshot.clone();
+        if index <= self.controllers[controller].applied {
             return;
         }
         self.tally.count("snapshots installed");
-        self.restore(replica, index, bytes);
+        self.restore(controller, index, bytes);
     }
 
     /// Takes a state over from its stored form.
-    fn restore(&mut self, replica: usize, index: usize, bytes: Vec<u8>) {
+    fn restore(&mut self, controller: usize, index: usize, bytes: Vec<u8>) {
         let decoded = decode_state(&bytes).map_err(|error| format!("a snapshot can't be read: {error}"));
         let verdict = decoded.map(|state| {
-            let it = &mut self.replicas[replica];
+            let it = &mut self.controllers[controller];
             it.state = Arc::new(state);
             it.applied = index;
             it.snapshot = (index, bytes);
         });
         self.judge("digests", verdict);
-        let (ours, truth) = (digest(&self.replicas[replica].state), digest(&self.consensus.states[index]));
+        let (ours, truth) =
+            (digest(&self.controllers[controller].state), digest(&self.consensus.states[index]));
         let is_equal = if ours == truth {
             Ok(())
         } else {
@@ -270,10 +271,10 @@ impl World {
     }
 
     /// Kills the process. Its messages stay in flight.
-    pub fn kill_replica(&mut self, replica: usize) {
-        self.drop_unanswered(replica);
-        self.end_leadership(replica);
-        let it = &mut self.replicas[replica];
+    pub fn kill_controller(&mut self, controller: usize) {
+        self.drop_unanswered(controller);
+        self.end_leadership(controller);
+        let it = &mut self.controllers[controller];
         it.incarnation += 1;
         it.timekeeping = Timekeeping::default();
         it.leads = None;
@@ -284,62 +285,62 @@ impl World {
     }
 
     /// Starts the process from its snapshot and log. It then catches up from the leader.
-    pub fn start_replica(&mut self, replica: usize) {
-        let had = self.replicas[replica].applied;
-        let (index, bytes) = self.replicas[replica].snapshot.clone();
-        self.restore(replica, index, bytes);
+    pub fn start_controller(&mut self, controller: usize) {
+        let had = self.controllers[controller].applied;
+        let (index, bytes) = self.controllers[controller].snapshot.clone();
+        self.restore(controller, index, bytes);
         // Entries known as committed apply at once. The leader must confirm the last few again.
         let known = had.saturating_sub(self.rng.consensus.index(4)).max(index);
-        while self.replicas[replica].applied < known && !self.is_over() {
-            let place = self.replicas[replica].applied;
+        while self.controllers[controller].applied < known && !self.is_over() {
+            let place = self.controllers[controller].applied;
             let stored = encode_command(&self.consensus.entries[place].command);
             let is_read =
                 decode_command(&stored).is_ok_and(|read| read == self.consensus.entries[place].command);
             let verdict =
                 if is_read { Ok(()) } else { Err(format!("entry {place} decodes to a different entry")) };
             self.judge("digests", verdict);
-            self.apply_next(replica);
+            self.apply_next(controller);
         }
-        self.apply_soon(replica);
+        self.apply_soon(controller);
     }
 
     /// Resumes the process. Deferred session events arrive in order and before new ones; other messages may
     /// arrive before or after them.
-    pub fn resume_replica(&mut self, replica: usize) {
-        let incarnation = self.replicas[replica].incarnation;
+    pub fn resume_controller(&mut self, controller: usize) {
+        let incarnation = self.controllers[controller].incarnation;
         let mut messages = Vec::new();
-        for message in std::mem::take(&mut self.replicas[replica].deferred) {
+        for message in std::mem::take(&mut self.controllers[controller].deferred) {
             if matches!(message, Message::Notify { .. }) {
                 messages.push(message);
             } else {
                 let comes_first = self.rng.consensus.chance(50);
                 let delay = if comes_first { Duration::ZERO } else { self.rng.consensus.micros(50, 10_000) };
-                self.send(delay, replica, incarnation, message);
+                self.send(delay, controller, incarnation, message);
             }
         }
         for message in messages {
-            self.send(Duration::ZERO, replica, incarnation, message);
+            self.send(Duration::ZERO, controller, incarnation, message);
         }
     }
 
-    /// The replica learns of a later term.
-    fn notice_deposition(&mut self, replica: usize, term: u64) {
-        let it = &mut self.replicas[replica];
+    /// The controller learns of a later term.
+    fn notice_deposition(&mut self, controller: usize, term: u64) {
+        let it = &mut self.controllers[controller];
         it.knows_term = it.knows_term.max(term + 1);
         if it.leads != Some(term) {
             return;
         }
         it.leads = None;
         let incarnation = it.incarnation;
-        self.trace.note(self.now, format_args!("c{} no longer leads term {term}", replica + 1));
-        self.drop_unanswered(replica);
-        let LeaderState::Leading(leading) = &self.replicas[replica].leader_state else { return };
+        self.trace.note(self.now, format_args!("c{} no longer leads term {term}", controller + 1));
+        self.drop_unanswered(controller);
+        let LeaderState::Leading(leading) = &self.controllers[controller].leader_state else { return };
         let generation = leading.generation;
         let delay = if self.slow_news.is_empty() {
             self.rng.consensus.micros(50, 3_000)
         } else {
             self.rng.consensus.millis(200, 8_000)
         };
-        self.send(delay, replica, incarnation, Message::StopLeading { generation });
+        self.send(delay, controller, incarnation, Message::StopLeading { generation });
     }
 }

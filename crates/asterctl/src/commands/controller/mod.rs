@@ -10,7 +10,7 @@ use clap::{Args, Subcommand};
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    args::{AdminArgs, ForceArgs, MemberArg},
+    args::{AdminArgs, ControllerArg, ForceArgs},
     context::Context,
     exit::Problem,
     output::{self, OutputArgs},
@@ -116,7 +116,7 @@ Examples:
 pub struct Add {
     /// New controller: its id and the address at which other controllers reach it
     #[arg(value_name = "ID=HOST:PORT")]
-    node: MemberArg,
+    node: ControllerArg,
 
     /// Keep the controller a learner until `asterctl controller promote`
     #[arg(long)]
@@ -243,7 +243,7 @@ pub struct Replace {
 
     /// New controller: its id, never used before, and the address at which other controllers reach it
     #[arg(value_name = "ID=HOST:PORT")]
-    new: MemberArg,
+    new: ControllerArg,
 
     #[command(flatten)]
     invite: InviteArgs,
@@ -316,7 +316,7 @@ impl WaitArgs {
 impl Goal {
     /// Why the goal is not reached yet; `None` if it is.
     fn pending(self, status: &v1::ClusterStatus) -> Option<String> {
-        let is_member = |node: u64| status.replicas.iter().any(|replica| replica.node == node);
+        let is_member = |node: u64| status.controllers.iter().any(|controller| controller.node == node);
         match self {
             Self::NotLeading { node } => {
                 (status.leader == Some(node)).then(|| format!("controller {node} still leads"))

@@ -1,4 +1,4 @@
-//! The health of this replica's machine: disk space, process, certificate expiry and backups.
+//! The health of this controller's machine: disk space, process, certificate expiry and backups.
 //!
 //! The values are read on request. Only the disk space is read on a thread of its own, since that may hang.
 
@@ -13,7 +13,7 @@ use asterism_model::Timestamp;
 use nix::sys::statvfs::statvfs;
 use tokio::sync::watch;
 
-use crate::{config::Config, keys::credentials::CredentialState, replica::backups::BackupState};
+use crate::{config::Config, controller::backups::BackupState, keys::credentials::CredentialState};
 
 /// Clock ticks a second in `/proc/PID/stat` (proc_pid_stat(5)); Linux shows user space 100 on every machine
 /// that we run on.
@@ -22,7 +22,7 @@ const TICKS_PER_SECOND: f64 = 100.0;
 /// How often the disk space is read. The leader looks for alarms every two seconds.
 const DISK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The sources of a replica's health data.
+/// The sources of a controller's health data.
 #[derive(Clone)]
 pub struct Vitals {
     pub data_dir: PathBuf,
@@ -43,7 +43,7 @@ pub struct Disk {
     pub min: u64,
 }
 
-/// The expiry of a certificate in this replica's configuration.
+/// The expiry of a certificate in this controller's configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Certificate {
     /// The key in the configuration, such as `tls.cert`.
@@ -99,7 +99,7 @@ impl Vitals {
             data_dir: config.data_dir.clone(),
             disk: Disk::follow(config.data_dir.clone(), config.alarms.disk_free_min)?,
             credentials: Some(credentials),
-            backups: config.snapshots.every.map(|_| backups),
+            backups: config.backups.every.map(|_| backups),
         })
     }
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result};
-use asterism_api::{Class, Failure, client::RestoreSnapshot, v1};
+use asterism_api::{Class, Failure, client::RestoreBackup, v1};
 use asterism_file::{Existing, Readers};
 use asterism_model::{
     backup::{Backup, BackupError},
@@ -23,7 +23,7 @@ use crate::{
     context::Context,
     exit::{Problem, usage},
     output::{self, OutputArgs},
-    view::{receipt::ReceiptView, snapshot::SnapshotView},
+    view::{backup::BackupView, receipt::ReceiptView},
 };
 
 #[derive(Debug, Subcommand)]
@@ -69,7 +69,7 @@ pub struct Save {
 
 impl Save {
     pub async fn run(self, context: &mut Context) -> Result<()> {
-        let request = v1::SaveSnapshotRequest { consistency: self.consistency.to_proto() };
+        let request = v1::SaveBackupRequest { consistency: self.consistency.to_proto() };
         let answer = context.client.call(request).await?;
         let backup = Backup::decode(&answer.content).map_err(|error| {
             Failure::local(Class::Internal, format!("the received backup is invalid: {}", chain(&error)))
@@ -79,12 +79,12 @@ impl Save {
         if replaces_other {
             output::notice(&format!("note: {} was not a backup, and is replaced", self.file.display()));
         }
-        let view = SnapshotView::new(&self.file, answer.content.len(), &backup);
+        let view = BackupView::new(&self.file, answer.content.len(), &backup);
         output::about_file(&self.file, &output::item(self.output.output, Some(backup.head.index), &view)?)
     }
 }
 
-/// Whether it is a regular file with other content than a snapshot.
+/// Whether it is a regular file with other content than a backup.
 fn is_other_file(path: &Path) -> bool {
     let mut start = Vec::new();
     path.is_file()
@@ -110,7 +110,7 @@ pub struct Inspect {
 impl Inspect {
     pub fn run(self) -> Result<()> {
         let (bytes, backup) = read(&self.file)?;
-        let view = SnapshotView::new(&self.file, bytes.len(), &backup);
+        let view = BackupView::new(&self.file, bytes.len(), &backup);
         output::data(&output::item(self.output.output, Some(backup.head.index), &view)?)
     }
 }
@@ -174,10 +174,10 @@ impl Restore {
         let (bytes, backup) = read(&self.file)?;
         if self.dry_run {
             return context
-                .dry_run(&self.output, Change::RestoreSnapshot(v1::SnapshotFile { content: bytes }))
+                .dry_run(&self.output, Change::RestoreBackup(v1::BackupFile { content: bytes }))
                 .await;
         }
-        let change = Change::RestoreSnapshot(v1::SnapshotFile { content: bytes.clone() });
+        let change = Change::RestoreBackup(v1::BackupFile { content: bytes.clone() });
         if self.yes {
             output::warnings(&match context.preview(change).await {
                 Ok(preview) => preview.effect.unwrap_or_default().warnings,
@@ -188,7 +188,7 @@ impl Restore {
                 Err(_) => Vec::new(),
             });
         } else {
-            let view = SnapshotView::new(&self.file, bytes.len(), &backup);
+            let view = BackupView::new(&self.file, bytes.len(), &backup);
             output::data(&output::item(self.output.output, Some(backup.head.index), &view)?)?;
             if !confirm::is_watched(&self.output) {
                 return Err(usage(
@@ -202,7 +202,7 @@ impl Restore {
                 preview => confirm::confirm(preview?.effect.unwrap_or_default())?,
             }
         }
-        let receipt = context.client.call(RestoreSnapshot(Arc::from(bytes))).await?;
+        let receipt = context.client.call(RestoreBackup(Arc::from(bytes))).await?;
         let done = format!("state of {} restored; a new timeline begins", self.file.display());
         let view = ReceiptView::new(&receipt, "committed", done);
         output::data(&output::item(self.output.output, Some(receipt.index), &view)?)

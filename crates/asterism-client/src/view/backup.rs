@@ -1,4 +1,4 @@
-//! The view of a snapshot file.
+//! The view of a backup file.
 
 use std::path::Path;
 
@@ -10,13 +10,13 @@ use super::{View, time};
 use crate::output::table::{counted, pairs};
 
 #[derive(Debug, Serialize, JsonSchema)]
-pub struct SnapshotView {
+pub struct BackupView {
     pub file: String,
     pub bytes: usize,
     pub cluster_id: String,
     pub cluster: String,
     pub taken_at: String,
-    /// The replica that took the snapshot.
+    /// The controller that took the backup.
     pub node: u64,
     pub members: Vec<String>,
     pub index: u64,
@@ -30,7 +30,7 @@ pub struct SnapshotView {
     pub networks: usize,
 }
 
-impl SnapshotView {
+impl BackupView {
     pub fn new(file: &Path, bytes: usize, backup: &Backup) -> Self {
         let head = &backup.head;
         Self {
@@ -54,7 +54,7 @@ impl SnapshotView {
     }
 }
 
-impl View for SnapshotView {
+impl View for BackupView {
     const KIND: &'static str = "Snapshot";
 
     fn text(&self) -> String {

@@ -1,8 +1,8 @@
 //! Other addresses for this node and its peers, without new node ids.
 //!
-//! A replica announces its `advertise` address, and `asterism_raft` tries the announced addresses of silent
-//! peers. In this module, the leader updates the member list. If all replicas move at once, `peers` in the
-//! configuration must give their new addresses.
+//! A controller announces its `advertise` address, and `asterism_raft` tries the announced addresses of
+//! silent peers. In this module, the leader updates the member list. If all controllers move at once, `peers`
+//! in the configuration must give their new addresses.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What each replica keeps up, whether it leads or not: ports, membership, time, backups and traces.
+//! What each controller keeps up, whether it leads or not: ports, membership, time, backups and traces.
 
 pub mod addresses;
 pub mod backups;

@@ -9,7 +9,7 @@ use clap::Args;
 
 use super::{Change, Goal, WaitArgs, dry_run, request, warn};
 use crate::{
-    args::MemberArg,
+    args::ControllerArg,
     authority::{self, AuthorityArgs, problem},
     clock::now,
     commands::pki::token::shared_files,
@@ -40,7 +40,7 @@ impl InviteArgs {
     pub async fn run(
         self,
         context: &mut Context,
-        new: &MemberArg,
+        new: &ControllerArg,
         as_learner: bool,
         replaced: Option<u64>,
     ) -> Result<()> {
@@ -67,7 +67,7 @@ impl InviteArgs {
     async fn invite(
         &self,
         context: &mut Context,
-        new: &MemberArg,
+        new: &ControllerArg,
         request: v1::ChangeMembersRequest,
     ) -> Result<()> {
         let client = &mut context.client;
@@ -91,7 +91,7 @@ impl InviteArgs {
         warn(&client.call(request).await?);
         // `pki renew` needs it later.
         files::keep_pair(&dir, &name, &payload.pair(&name)?).map_err(problem)?;
-        let endpoints = status.replicas.into_iter().map(|replica| replica.address).collect();
+        let endpoints = status.controllers.into_iter().map(|controller| controller.address).collect();
         let invitee = Invitee::Node { address: new.address.to_string() };
         output::data(&(join::issue(client, &authority, endpoints, invitee, &payload).await? + "\n"))
     }
@@ -99,7 +99,7 @@ impl InviteArgs {
 
 /// A controller that runs has its files. New ones would only displace them in the CA's directory.
 fn require_stopped(status: &v1::ClusterStatus, node: u64) -> Result<()> {
-    if status.replicas.iter().any(|it| it.node == node && it.reachable().is_some())
+    if status.controllers.iter().any(|it| it.node == node && it.reachable().is_some())
         || status.invited.iter().any(|it| it.node == node && !it.is_silent)
     {
         let text =

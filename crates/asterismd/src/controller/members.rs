@@ -1,4 +1,4 @@
-//! Runs [`asterism_raft::membership`] with this replica and its clock.
+//! Runs [`asterism_raft::membership`] with this controller and its clock.
 
 use asterism_model::{MemberChange, NodeId, Operation};
 use asterism_raft::{
@@ -25,7 +25,7 @@ pub async fn run(replica: Replica, clock: Clock, stopped: watch::Receiver<bool>)
     while ticks.tick().await {
         task.step().await;
     }
-    // This replica is about to stop answering, and must not become leader.
+    // This controller is about to stop answering, and must not become leader.
     participant.allow_election(false);
 }
 

@@ -1,4 +1,5 @@
-//! Whether the snapshots of a replica are kept as configured, and whether their directory takes files at all.
+//! Whether the backups of a controller are kept as configured, and whether their directory takes files at
+//! all.
 
 use std::{
     fs, io,
@@ -8,7 +9,7 @@ use std::{
 use anyhow::Context as _;
 use asterism_model::Timestamp;
 
-use super::{SnapshotPlan, list};
+use super::{BackupPlan, list};
 
 /// A write that takes longer than this hangs: the largest state takes a fraction of a second.
 const HANGS_AFTER_MS: u64 = 60_000;
@@ -26,7 +27,7 @@ pub struct BackupState {
 
 impl BackupState {
     /// The status at startup: the newest file in the directory is the last backup.
-    pub fn found(plan: &SnapshotPlan) -> Self {
+    pub fn found(plan: &BackupPlan) -> Self {
         let last = list(plan).into_iter().flatten().max();
         Self { last, due: None, problem: None }
     }
@@ -61,7 +62,7 @@ impl BackupState {
 /// # Errors
 /// Names the key, the directory and the cause. A full disk is an alarm, not an error, since space
 /// may be freed later.
-pub fn check_writable(plan: &SnapshotPlan) -> anyhow::Result<()> {
+pub fn check_writable(plan: &BackupPlan) -> anyhow::Result<()> {
     if plan.every.is_none() {
         return Ok(());
     }
@@ -95,8 +96,8 @@ mod tests {
 
     use super::*;
 
-    fn plan(dir: PathBuf, every: Option<Duration>) -> SnapshotPlan {
-        SnapshotPlan { dir, every, keep: 3, max_age: Duration::from_secs(3600) }
+    fn plan(dir: PathBuf, every: Option<Duration>) -> BackupPlan {
+        BackupPlan { dir, every, keep: 3, max_age: Duration::from_secs(3600) }
     }
 
     #[test]

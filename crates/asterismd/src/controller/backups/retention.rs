@@ -2,7 +2,7 @@
 
 use asterism_model::Timestamp;
 
-use super::SnapshotPlan;
+use super::BackupPlan;
 
 /// So many backups are never deleted for their age, since all clocks may be wrong at once.
 const MIN_KEPT: usize = 10;
@@ -12,7 +12,7 @@ const MIN_KEPT: usize = 10;
 ///
 /// A backup is current until the next one is written, and ages from then on.
 pub fn surplus(
-    plan: &SnapshotPlan,
+    plan: &BackupPlan,
     mut files: Vec<Timestamp>,
     written: Timestamp,
     now: Option<Timestamp>,
@@ -38,8 +38,7 @@ mod tests {
 
     /// The days of the deleted files, with a `max_age` of thirty days.
     fn deleted(keep: usize, days: impl Iterator<Item = u64>, written: u64, is_compared: bool) -> Vec<u64> {
-        let plan =
-            SnapshotPlan { dir: "".into(), every: None, keep, max_age: Duration::from_millis(30 * DAY) };
+        let plan = BackupPlan { dir: "".into(), every: None, keep, max_age: Duration::from_millis(30 * DAY) };
         let at = |day| Timestamp(day * DAY);
         let files = days.chain([written]).map(at).collect();
         let surplus = surplus(&plan, files, at(written), is_compared.then(|| at(written)));

@@ -4,14 +4,14 @@ use std::str::FromStr;
 
 use asterism_model::HostPort;
 
-/// The id and address of a new replica.
+/// The id and address of a new controller.
 #[derive(Debug, Clone)]
-pub struct MemberArg {
+pub struct ControllerArg {
     pub node: u64,
     pub address: HostPort,
 }
 
-impl FromStr for MemberArg {
+impl FromStr for ControllerArg {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -40,12 +40,12 @@ mod tests {
             ("3=fd00::1", "[fd00::1]:7400"),
             ("3=10.0.0.1", "10.0.0.1:7400"),
         ] {
-            let member: MemberArg = text.parse().unwrap();
+            let member: ControllerArg = text.parse().unwrap();
             assert_eq!((member.node, member.address.as_str()), (3, address));
         }
         for bad in ["10.0.0.1:7400", "x=10.0.0.1:7400", "1=:7400", "1=a:0", "1=0.0.0.0:7400"] {
-            assert!(bad.parse::<MemberArg>().unwrap_err().contains("HOST:PORT"), "{bad}");
+            assert!(bad.parse::<ControllerArg>().unwrap_err().contains("HOST:PORT"), "{bad}");
         }
-        assert!("5=::1:7405".parse::<MemberArg>().unwrap_err().contains("expected [::1]:7405"));
+        assert!("5=::1:7405".parse::<ControllerArg>().unwrap_err().contains("expected [::1]:7405"));
     }
 }

@@ -1,8 +1,8 @@
-//! Periodic snapshots of this replica's state, in the format of `asterctl backup save`.
+//! Periodic backups of this controller's state, in the format of `asterctl backup save`.
 //!
-//! Every replica keeps its own, so that any disk that survives has them. A state that is in the newest file
-//! already is not written again. `retention` decides which files are deleted. [`BackupState`] says whether
-//! they are kept as they should be.
+//! Every controller keeps its own, so that any disk that survives has them. A state that is in the newest
+//! file already is not written again. `retention` decides which files are deleted. [`BackupState`] says
+//! whether they are kept as they should be.
 
 mod retention;
 mod state;
@@ -23,7 +23,7 @@ use tokio::{
 };
 use tracing::{info, warn};
 
-use crate::{base::clock::Clock, config::SnapshotPlan};
+use crate::{base::clock::Clock, config::BackupPlan};
 pub use state::{BackupState, check_writable};
 
 /// How long the first backup waits for the clocks to be compared.
@@ -55,7 +55,7 @@ impl Source {
 
 /// Writes backups until `stopped`, and records each result in `standing`.
 pub async fn run(
-    plan: SnapshotPlan,
+    plan: BackupPlan,
     source: Source,
     standing: watch::Sender<BackupState>,
     mut stopped: watch::Receiver<bool>,
@@ -95,14 +95,14 @@ pub async fn run(
         match kept {
             Ok(kept) => {
                 if last.as_ref() != Some(&kept) {
-                    info!(file = %kept.file.display(), "periodic snapshot saved");
+                    info!(file = %kept.file.display(), "periodic backup saved");
                 }
                 last = Some(kept);
                 standing.send_modify(|standing| standing.succeed(now));
             }
             Err(error) => {
                 let error = format!("{error:#}");
-                warn!(error, "periodic snapshot failed");
+                warn!(error, "periodic backup failed");
                 standing.send_modify(|standing| standing.fail(error));
             }
         }
@@ -118,7 +118,7 @@ struct Kept {
 
 /// The newest file, if only leaders and sessions have changed since. Repeated starts would otherwise displace
 /// all earlier backups.
-fn of_last_run(plan: &SnapshotPlan, backup: &Backup) -> Option<Kept> {
+fn of_last_run(plan: &BackupPlan, backup: &Backup) -> Option<Kept> {
     let file = plan.dir.join(name(list(plan).ok()?.into_iter().max()?));
     let newest = Backup::decode(&fs::read(&file).ok()?).ok()?;
     let changes = |it: &Backup| it.state.version().map(|it| (it.cluster, it.revision, it.change));
@@ -126,7 +126,7 @@ fn of_last_run(plan: &SnapshotPlan, backup: &Backup) -> Option<Kept> {
 }
 
 /// Writes a file, and removes surplus ones. `now` is `None` while the clock is not compared.
-fn keep(plan: &SnapshotPlan, backup: &Backup, now: Option<Timestamp>) -> anyhow::Result<PathBuf> {
+fn keep(plan: &BackupPlan, backup: &Backup, now: Option<Timestamp>) -> anyhow::Result<PathBuf> {
     let (shown, taken) = (plan.dir.display(), backup.head.taken_at);
     fs::create_dir_all(&plan.dir).with_context(|| format!("snapshots.dir: creating {shown}"))?;
     let file = plan.dir.join(name(taken));
@@ -136,12 +136,12 @@ fn keep(plan: &SnapshotPlan, backup: &Backup, now: Option<Timestamp>) -> anyhow:
         let surplus = retention::surplus(plan, list(plan)?, taken, now);
         surplus.into_iter().try_for_each(|taken| fs::remove_file(plan.dir.join(name(taken))))
     };
-    prune().with_context(|| format!("removing old snapshots of {shown}"))?;
+    prune().with_context(|| format!("removing old backups of {shown}"))?;
     Ok(file)
 }
 
 /// The times of the files that this module wrote.
-fn list(plan: &SnapshotPlan) -> io::Result<Vec<Timestamp>> {
+fn list(plan: &BackupPlan) -> io::Result<Vec<Timestamp>> {
     let names = fs::read_dir(&plan.dir)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
     let names: Vec<String> = names.collect::<io::Result<_>>()?;
     Ok(names.iter().filter_map(|it| taken_at(it).filter(|taken| name(*taken) == *it)).collect())
@@ -157,7 +157,7 @@ pub fn stamp(time: Timestamp) -> String {
     millisecond_text(time.0).replace(['-', ':'], "")
 }
 
-/// The time of a snapshot file that this module wrote.
+/// The time of a backup file that this module wrote.
 fn taken_at(name: &str) -> Option<Timestamp> {
     time_ms(name.strip_suffix(".snapshot")?).ok().map(Timestamp)
 }
@@ -188,9 +188,9 @@ mod tests {
         Backup::of(&state, taken).unwrap()
     }
 
-    fn plan(dir: &Path, keep: usize, hours: u64) -> SnapshotPlan {
+    fn plan(dir: &Path, keep: usize, hours: u64) -> BackupPlan {
         let max_age = Duration::from_millis(hours * HOUR);
-        SnapshotPlan { dir: dir.join("backups"), every: None, keep, max_age }
+        BackupPlan { dir: dir.join("backups"), every: None, keep, max_age }
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The addresses at which a replica listens.
+//! The addresses at which a controller listens.
 //!
 //! The ports are bound before the data directory is opened, so that an unavailable port changes nothing.
 //! Listening starts when the server can answer; until then, clients are refused at once.

@@ -86,7 +86,7 @@ test-external: lint ## run lint and the tests that need other software: Chromium
 
 test-all: test ## run these three, all cases of the properties, the slow tests and 3,000 fixed seeds
 	@.ci/setup.sh $(EXTERNAL) $(LINTERS)
-	PROPTEST_CASES= .ci/test.sh --rest
+	$(QUICK_BUILD) PROPTEST_CASES= .ci/test.sh --rest
 
 soak: build ## search for new faults with fresh seeds and long chaos: an hour; SECONDS=N sets the time of its two longest parts
 	seed=$$(date +%s) && echo "PROPTEST_RNG_SEED=$$seed" && PROPTEST_RNG_SEED=$$seed PROPTEST_CASES=1000 .ci/test.sh --quick

@@ -55,17 +55,31 @@ main() {
 rest() {
     local compiling
     build
+    optimise
     tests "properties of components" "$other_properties - $slow - $external"
     when_idle compile &
     compiling=$!
     when_idle kernel &
     # The emulator has one thread. With a smaller share of the idle time, it would end last, and alone.
-    when_idle after $compiling tests "properties and long simulations" "$computing" &
+    when_idle after $compiling compute &
     timed "($laboratory | $external | $slow) - $basic - $computing"
     wait $compiling
     scripts
     # It allows no loss, so no other laboratory runs beside it.
     ASTERISM_BIN_DIR=$programs check chaos-tests/releases/upgrade-test.sh
+}
+
+# Most tests only drive the programs, so they stay as the quick build has made them. Only the programs and the tests
+# that compute are compiled again.
+optimise() {
+    unset RUSTC_WORKSPACE_WRAPPER
+    cargo build --workspace --bins --examples --locked
+    list=optimised build --test={model,planner,simulation,chaos}
+}
+
+compute() {
+    list=optimised tests "properties and long simulations" 'not (binary(=chaos) & test(/^process::/))'
+    tests "properties in unit tests" "$computing - kind(test)"
 }
 
 when_idle() {
@@ -153,14 +167,14 @@ benchmark() {
 # Always selects the whole workspace: cargo would compile some dependencies again for a part of it. With the list of
 # the programs, nextest does not wait for another cargo that is running.
 build() {
-    "$nextest" nextest list --workspace --locked --list-type binaries-only --message-format json >"$logs/built"
+    "$nextest" nextest list --workspace --locked --list-type binaries-only --message-format json "$@" >"$logs/${list:-built}"
     echo "== built after $SECONDS s"
 }
 
 # tests TITLE FILTER [OPTION...]
 tests() {
     local title=$1
-    check "$nextest" nextest run --binaries-metadata "$logs/built" --test-threads $((${slots_per_core:-3} * $(nproc))) --filterset "${@:2}"
+    check "$nextest" nextest run --binaries-metadata "$logs/${list:-built}" --test-threads $((${slots_per_core:-3} * $(nproc))) --filterset "${@:2}"
 }
 
 # Runs a command whose failure is reported at the end. Commands in the background print when they have ended.

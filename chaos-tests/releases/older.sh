@@ -15,6 +15,10 @@ main() {
     local name=${1:-$last_release}
     commit=$(git rev-parse --verify --quiet "$name^{commit}") || report_missing "$name"
     older=$target/older/$commit
+    # A second caller waits for the first.
+    mkdir -p "$target/older"
+    exec {lock}>"$target/older/lock"
+    flock "$lock"
     [ -x "$older/asterctl" ] || build >&2
     echo "$older"
 }

@@ -34,7 +34,7 @@ impl NetworkState {
         let has_ids = self.stores_alarm_ids();
         if has_ids && !report.has_ids {
             // The level has risen since the leader wrote the report.
-            return self.record_alarms(&self.storable(report.clone()));
+            return self.record_alarms(&self.converted_report(report.clone()));
         }
         let Alarms { reports, open, quorum_returned, events, silences, absences } = &mut *self.alarms;
         *reports = report.number;

@@ -15,6 +15,9 @@ use crate::{
     state::{NetworkState, cluster::level::FeatureLevel},
 };
 
+/// Gives the stored form of a message.
+type StoreMessage = fn(&NetworkState, &str) -> String;
+
 /// Where the problem of an alarm is.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct AlarmPlace {
@@ -73,9 +76,18 @@ impl NetworkState {
 
     /// A report with worded alarms, in the form of the cluster's level. It may have ids or keys.
     pub fn storable(&self, report: AlarmReport) -> AlarmReport {
+        self.report_by_level(report, Self::message_with_references)
+    }
+
+    /// The same for `apply`. The messages keep their present names of pools and networks.
+    pub(crate) fn converted_report(&self, report: AlarmReport) -> AlarmReport {
+        self.report_by_level(report, Self::with_host_references)
+    }
+
+    fn report_by_level(&self, report: AlarmReport, store_message: StoreMessage) -> AlarmReport {
         let has_ids = self.stores_alarm_ids();
         let open = report.open.iter().map(|(id, alarm)| {
-            let stored = |alarm: &Alarm| if has_ids { self.by_ids(alarm) } else { alarm.clone() };
+            let stored = |alarm: &Alarm| if has_ids { self.by_ids(alarm, store_message) } else { alarm.clone() };
             (self.stored_key(id), alarm.as_ref().map(stored))
         });
         let stored_key = |id: &str| self.stored_key(id);
@@ -99,7 +111,7 @@ impl NetworkState {
     /// The form by ids of the alarms that are stored with names.
     fn converted_alarms(&self) -> Alarms {
         let mut alarms = Alarms::clone(&self.alarms);
-        let open = alarms.open.iter().map(|(id, alarm)| (self.alarm_key(id), Arc::new(self.by_ids(alarm))));
+        let open = alarms.open.iter().map(|(id, alarm)| (self.alarm_key(id), self.converted(alarm)));
         alarms.open = open.collect();
         let silences =
             alarms.silences.iter().map(|(id, it)| (self.alarm_key(id), self.converted_silence(id, it)));
@@ -115,20 +127,28 @@ impl NetworkState {
             event.observation.fields.get("id").is_some_and(|of_event| ids.contains(&of_event.as_str()))
         });
         Silence {
-            accepted: Arc::new(self.by_ids(&silence.accepted)),
+            accepted: self.converted(&silence.accepted),
             repaired_at: last_event.filter(|_| !self.alarms.open.contains_key(id)).map(|event| event.at),
             ..silence.clone()
         }
     }
 
-    fn by_ids(&self, worded: &Alarm) -> Alarm {
+    fn converted(&self, worded: &Alarm) -> Arc<Alarm> {
+        Arc::new(self.by_ids(worded, Self::with_host_references))
+    }
+
+    fn with_host_references(&self, message: &str) -> String {
+        self.with_references(message, None)
+    }
+
+    fn by_ids(&self, worded: &Alarm, store_message: StoreMessage) -> Alarm {
         let fields = worded.fields.iter().map(|(name, value)| {
             let stored = match name.as_str() {
                 // Receivers find the start of an alarm by this field, so it keeps the names of that time.
                 "id" => escaped(value),
                 "pool" | "peer" => self.with_references(value, Some(Noun::Pool)),
                 "network" => self.with_references(value, Some(Noun::Network)),
-                _ => self.with_references(value, None),
+                _ => store_message(self, value),
             };
             (name.clone(), stored)
         });

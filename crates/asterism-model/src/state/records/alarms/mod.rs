@@ -3,6 +3,7 @@
 //! No plan reads alarms or webhooks, and their changes do not raise the revision.
 
 mod forms;
+mod phrases;
 mod references;
 
 use std::{

@@ -5,11 +5,12 @@
 //! | the id of an alarm, stored as its *key* | `unreachable:host/p1/a` | `unreachable:host/#3` |
 //! | a text | `pool p1 is unreachable` | `pool {pool 1 p1} is unreachable` |
 //!
-//! A reference in a text has the name of that time, which is used once its object is removed. `apply` calls
-//! these functions, so a change of their results needs a feature level.
+//! A reference in a text has the name of that time, which is used once its object is removed. `apply` converts
+//! the alarms of an older level, so a change of this form needs a feature level.
 
 use std::fmt::{self, Write as _};
 
+use super::phrases::Context;
 use crate::{
     base::{
         id::{HostId, NetworkId, PoolId},
@@ -75,22 +76,20 @@ impl NetworkState {
         references_of_key(key).any(|reference| self.name_of(reference).is_none())
     }
 
-    /// The stored form of a text. `noun` says what its first word names, if the text does not.
+    /// The stored form of a text, with a reference for each label of a host. All other words are names of
+    /// `noun`, if there is one.
     pub(super) fn with_references(&self, text: &str, noun: Option<Noun>) -> String {
-        let (mut stored, mut rest) = (String::new(), text);
-        let mut context = Context { noun, ..Context::default() };
-        while let Some((gap, word, after)) = next_word(rest) {
-            stored += &escaped(gap);
-            let noun = context.noun_of(gap, word, after);
-            let reference = self.find_reference(word, noun);
-            match reference {
-                Some(reference) => _ = write!(stored, "{{{reference} {word}}}"),
-                None => stored += word,
-            }
+        map_words(text, |_, word, _| self.find_reference(word, noun))
+    }
+
+    /// The stored form of a message, with references also for the pools and networks that it names.
+    pub(super) fn message_with_references(&self, text: &str) -> String {
+        let mut context = Context::default();
+        map_words(text, |gap, word, after| {
+            let reference = self.find_reference(word, context.noun_of(gap, word, after));
             context.advance(word, reference.is_some());
-            rest = after;
-        }
-        stored + &escaped(rest)
+            reference
+        })
     }
 
     /// A stored text with the present names.
@@ -127,53 +126,18 @@ impl NetworkState {
     }
 }
 
-/// Finds the places in a text where a pool or a network is named. A network may be called `test` or `link`,
-/// so the word alone proves nothing.
-#[derive(Default)]
-struct Context {
-    /// What the next word names.
-    noun: Option<Noun>,
-    /// Whether `noun` was a plural, so that more names may follow.
-    is_list: bool,
-    /// The number of words so far between backticks; `None` outside of them.
-    command_words: Option<usize>,
-    /// What that command is about, until its name has appeared.
-    operand: Option<Noun>,
-}
-
-impl Context {
-    /// What `word` names, if it is a name at all.
-    fn noun_of(&mut self, gap: &str, word: &str, after: &str) -> Option<Noun> {
-        for _ in gap.matches('`') {
-            (self.command_words, self.operand) = (self.command_words.xor(Some(0)), None);
+/// Replaces each word for which `find` has a reference. It also gets the gap before the word, and the rest.
+fn map_words(text: &str, mut find: impl FnMut(&str, &str, &str) -> Option<Reference>) -> String {
+    let (mut stored, mut rest) = (String::new(), text);
+    while let Some((gap, word, after)) = next_word(rest) {
+        stored += &escaped(gap);
+        match find(gap, word, after) {
+            Some(reference) => _ = write!(stored, "{{{reference} {word}}}"),
+            None => stored += word,
         }
-        let follows_directly = matches!(gap, "" | " ") || self.is_list && gap == ", ";
-        if !follows_directly {
-            (self.noun, self.operand) = (None, None);
-        }
-        // As in `web (blue)`.
-        let is_network_of_vm = gap.ends_with('(') && after.starts_with(')');
-        let noun = self.operand.or(self.noun).or(is_network_of_vm.then_some(Noun::Network));
-        noun.filter(|_| !(self.is_list && word == "and"))
+        rest = after;
     }
-
-    fn advance(&mut self, word: &str, is_name: bool) {
-        self.operand = match (self.command_words, word) {
-            (Some(1), "pool") => Some(Noun::Pool),
-            (Some(1), "network" | "firewall" | "topology" | "explain" | "verify") => Some(Noun::Network),
-            // This word was the verb of a subcommand.
-            (Some(2), _) if !is_name => self.operand,
-            _ => None,
-        };
-        self.command_words = self.command_words.map(|count| count.saturating_add(1));
-        (self.noun, self.is_list) = match word {
-            _ if self.is_list && (is_name || word == "and") => (self.noun, true),
-            _ if is_name => (None, false),
-            "pool" | "pools" => (Some(Noun::Pool), word == "pools"),
-            "network" | "networks" => (Some(Noun::Network), word == "networks"),
-            _ => (None, false),
-        };
-    }
+    stored + &escaped(rest)
 }
 
 /// Splits a text into the characters before its first word, that word, and the rest.

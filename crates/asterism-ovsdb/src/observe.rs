@@ -8,8 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
     BfdState, BondMode, BridgeOwner, CERTIFIED_OPTION, DAEMON_KEY, FENCE_KEY, ForeignTunnel, GUARD_KEY,
-    Guard, IpsecDaemon, NETWORK_KEY, Name, NetworkId, ObservedBridge, ObservedHost, ObservedInterface,
-    ObservedPort, POOL_KEY, RowUuid, SECRET_OPTION, StoredFence, TunnelKind, Vni, bridge_network,
+    Guard, IMPORT_KEY, IpsecDaemon, NETWORK_KEY, Name, NetworkId, ObservedBridge, ObservedHost,
+    ObservedInterface, ObservedPort, POOL_KEY, RowUuid, SECRET_OPTION, StoredFence, TunnelKind, Vni,
+    bridge_network,
     gateway::{announcer_name, patch_name, vlan_port_name},
     state_version::STATE_KEY,
     switch_settings::{SettingValue, SwitchSettings},
@@ -185,7 +186,7 @@ pub(crate) fn network(row: &Row) -> Option<NetworkId> {
 }
 
 /// The network that a bridge carries, and whose it is: ours by our key, its pool's by the pool's key and the
-/// network's name; an adopted one carries both keys.
+/// network's name or [`IMPORT_KEY`]; an adopted one carries both keys.
 pub fn carried(bridge: &Row) -> Option<(NetworkId, BridgeOwner)> {
     match network(bridge) {
         Some(network) if pool_networks(bridge).is_empty() => Some((network, BridgeOwner::Ours)),
@@ -193,9 +194,18 @@ pub fn carried(bridge: &Row) -> Option<(NetworkId, BridgeOwner)> {
         None if is_ours(bridge) => None,
         None => {
             bridge.get("external_ids", POOL_KEY)?;
-            Some((bridge_network(bridge.text("name"))?, BridgeOwner::Pool))
+            Some((imported(bridge).or_else(|| bridge_network(bridge.text("name")))?, BridgeOwner::Pool))
         }
     }
+}
+
+/// The network that [`IMPORT_KEY`] names, unless the pool has given the bridge to another one since.
+fn imported(bridge: &Row) -> Option<NetworkId> {
+    let (uuid, id) = bridge.get("external_ids", IMPORT_KEY)?.split_once('/')?;
+    id.parse()
+        .ok()
+        .filter(|_| uuid.parse().is_ok_and(|it| pool_networks(bridge).contains(&it)))
+        .map(NetworkId)
 }
 
 /// Whether a bridge carries neither a network nor our gateways, probes or test packets.

@@ -73,7 +73,7 @@ fn correct_trunk(replica: &Replica, member: NetworkId, ends: &[End<'_>]) -> Opti
 /// The network or trunk whose main bridge this is.
 pub(crate) fn holder(bridge: &Row) -> Option<NetworkId> {
     let (id, owner) = carried(bridge)?;
-    (owner == BridgeOwner::Adopted || bridge_network(bridge.text("name")) == Some(id)).then_some(id)
+    (owner != BridgeOwner::Ours || bridge_network(bridge.text("name")) == Some(id)).then_some(id)
 }
 
 pub(crate) fn is_untagged(replica: &Replica, bridge: &Row, port: &Row) -> bool {

@@ -155,6 +155,7 @@ pub fn bridge(network: u32, peers: &[u32]) -> TargetBridge {
         network: NetworkId(network),
         owner: BridgeOwner::Ours,
         adoption: None,
+        imported: None,
         datapath: Datapath::Netdev,
         mtu: 1450,
         forwards_bpdus: true,

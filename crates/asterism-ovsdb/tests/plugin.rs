@@ -44,7 +44,7 @@ fn claim(bridge: RowUuid, (port, seen): (RowUuid, PluginPort)) -> HostDiff {
     let network = NetworkId(7);
     let name = || "xapi3".to_owned();
     HostDiff {
-        claim_bridges: vec![BridgeClaim { bridge, name: name(), network, uuid: UUID }],
+        claim_bridges: vec![BridgeClaim { bridge, name: name(), network, uuid: UUID, is_imported: false }],
         claim_ports: vec![PortClaim {
             bridge,
             bridge_name: name(),

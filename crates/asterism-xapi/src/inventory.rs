@@ -50,7 +50,13 @@ pub fn inventory(records: &Records) -> Result<PoolInventory, Incomplete> {
         };
         Some((uuid, host))
     });
-    let mut inventory = PoolInventory { uuid, master, hosts: hosts.collect(), networks: BTreeMap::new() };
+    let mut inventory = PoolInventory {
+        uuid,
+        master,
+        hosts: hosts.collect(),
+        networks: BTreeMap::new(),
+        imported: BTreeMap::new(),
+    };
     site_networks::add(records, &mut inventory);
     Ok(inventory)
 }

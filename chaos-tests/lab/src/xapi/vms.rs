@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use asterism_model::{NetworkId, bridge_name};
+use asterism_model::{NetworkId, POOL_NETWORK_KEY, PoolNetworkKey, bridge_name};
 use asterism_xapi_sim::{Arrival, Database, Failure, Value};
 
 use super::XapiPool;
@@ -111,7 +111,14 @@ impl XapiPool {
             BridgeRef::OfNetwork(id) => bridge_name(NetworkId(*id)),
         };
         let database = self.simulator.database();
+        // An imported network has only its key.
+        let has_key = |network: &String| {
+            let key = database.get("network", network, "other_config").get(POOL_NETWORK_KEY);
+            let key = key.and_then(|key| key.as_text().parse::<PoolNetworkKey>().ok());
+            key.is_some_and(|key| bridge_name(key.network) == bridge)
+        };
         let network = database.find("network", "bridge", &Value::text(&bridge));
+        let network = network.or_else(|| database.refs("network").into_iter().find(has_key));
         let network = network.ok_or_else(|| format!("p{} has no network {bridge}", host.pool))?;
         let (record, pifs) =
             (self.simulator.host(&host.host_name()), database.texts("network", &network, "PIFs"));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use asterism_lab::HostName;
+use asterism_lab::{HostName, wait};
 use asterism_xapi_sim::{Effect, Failure, Fault, ImportOptions};
 
 use super::stage::{self, CALM, PATIENCE, end_to_end};
@@ -54,7 +54,7 @@ fn halted_vms_keep_their_interfaces_and_are_joined_again_when_their_pool_comes_b
     });
 }
 
-/// As copies, restored backups and disaster recovery do it: the import brings the VM's network along.
+/// An import brings the VM's network along. Up to xapi 26.1.4, it also has its bridge.
 #[test]
 fn a_vm_that_is_imported_in_another_pool_talks_once_its_network_spans_that_pool() {
     end_to_end!(|| {
@@ -68,7 +68,7 @@ fn a_vm_that_is_imported_in_another_pool_talks_once_its_network_spans_that_pool(
         let (from, to) = (lab.xapi(2)?.simulator().clone(), lab.xapi(1)?.simulator().clone());
         let vm = format!("{BLUE}-{}", HostName::new(2, 1).flat());
         // Longer than a leader takes to destroy a network that is left over.
-        let options = ImportOptions { is_restore: true, pause: Duration::from_secs(2) };
+        let options = ImportOptions { is_restore: true, keeps_bridges: true, pause: Duration::from_secs(2) };
         let imported = to.import_vm(&from.export_vm(&vm), options).expect("its network stays");
         let interfaces = || to.database().texts("VM", &imported, "VIFs");
         let had = interfaces();
@@ -85,6 +85,55 @@ fn a_vm_that_is_imported_in_another_pool_talks_once_its_network_spans_that_pool(
         probe.wait_until_calm(mark, CALM, PATIENCE, |_| true)?;
         assert_eq!(interfaces(), had);
         Objects::whole(2).wait(&lab, 1)
+    });
+}
+
+/// A disaster recovery with today's xapi, whose import gives each network a new bridge.
+#[test]
+fn restored_vms_reach_the_others_with_their_addresses_and_rules_after_the_printed_remedy() {
+    end_to_end!(|| {
+        let mut lab = stage::xapi_cluster(2, 2, 1)?;
+        let (from, to) = (lab.xapi(2)?.simulator().clone(), lab.xapi(1)?.simulator().clone());
+        let (survivor, lost, spare) = (HostName::new(2, 1), HostName::new(2, 2), HostName::new(1, 2));
+        let kinds = [("shared", "--tunnels shared"), ("own", "--tunnels own"), ("mesh", "--shape mesh")];
+        for (network, options) in kinds {
+            let [web, db] = ["web", "db"].map(|vm| format!("{network}-{vm}"));
+            let pool = lab.attachment(2);
+            lab.ctl(&format!("network create {network} --pool {pool} --subnet 192.168.7.0/24 {options}"))?;
+            lab.ctl(&format!("firewall set {network} --mode enforce --default deny --yes"))?;
+            lab.ctl(&format!("firewall allow {network} ping --from vm:{web} icmp --yes --wait verified"))?;
+            lab.add_new_guest(&db, survivor, network)?;
+            lab.add_new_guest(&web, lost, network)?;
+            let (lease, _) = (lab.start_dhcp(&web)?, lab.start_dhcp(&db)?);
+
+            let options = ImportOptions { is_restore: true, ..ImportOptions::default() };
+            let restored = to.import_vm(&from.export_vm(&web), options).expect("its network stays");
+            let interfaces = || to.database().texts("VM", &restored, "VIFs");
+            let had = interfaces();
+            let remedy = wait::until("the remedy is printed", PATIENCE, || {
+                let status = lab.ctl("status")?;
+                let start = format!("asterctl network update {network} ");
+                status.split('`').find(|it| it.starts_with(&start)).map(str::to_owned).ok_or(status.clone())
+            })?;
+            lab.ctl(remedy.trim_start_matches("asterctl "))?;
+            stage::wait_until_verified(&lab)?;
+            let bridge = to.database().text("network", &to.network(network), "bridge").to_owned();
+            assert!(
+                bridge.starts_with("xapi") && lab.ctl(&format!("network show {network}"))?.contains(&bridge)
+            );
+
+            lab.move_vm(&web, spare)?;
+            assert_eq!((lab.start_dhcp(&web)?, interfaces()), (lease, had), "{network}");
+            lab.wait_for_ping(&web, &db, PATIENCE)?;
+            assert!(!lab.netns(&db)?.ping(lease.cidr.address.into())?, "{network}: no rule allows this");
+        }
+        // A host that boots makes its bridges anew, without our mark.
+        lab.reboot_host(spare)?;
+        lab.replug_vms(spare)?;
+        for (network, _) in kinds {
+            lab.wait_for_ping(&format!("{network}-web"), &format!("{network}-db"), PATIENCE)?;
+        }
+        stage::wait_until_verified(&lab)
     });
 }
 

@@ -19,7 +19,7 @@ pub fn apply_claims(rows: &mut ObservedHost, diff: &HostDiff) -> Result<(), Stri
         let bridge = ObservedBridge {
             name: found.name,
             network: Some(claim.network),
-            owner: BridgeOwner::Adopted,
+            owner: if claim.is_imported { BridgeOwner::Pool } else { BridgeOwner::Adopted },
             datapath_type: String::new(),
             is_secure: false,
             settings: asterism_model::BridgeSettings::default(),

@@ -2,7 +2,7 @@
 //!
 //! An import goes as `ocaml/xapi/import.ml` has it: the VM first, then its networks, then its VIFs. A network
 //! is found by its label, else by its bridge; else it is made of the exported record, with all of its
-//! `other_config`.
+//! `other_config`. Since 26.1.23 it gets a new bridge.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -34,6 +34,8 @@ pub struct ExportedVm {
 pub struct ImportOptions {
     /// Keeps uuids and MAC addresses, as `restore=true` does. The VM must not be there.
     pub is_restore: bool,
+    /// A network that is made gets the exported bridge, as in 26.1.4.
+    pub keeps_bridges: bool,
     /// How long the pool's master takes from the networks to the VIFs: some milliseconds unless it is busy.
     pub pause: Duration,
 }
@@ -92,6 +94,16 @@ impl Simulator {
         done.map(|()| vm)
     }
 
+    fn make_network(&self, fields: &Fields, options: ImportOptions) -> String {
+        if options.keeps_bridges {
+            return self.edit(|database| database.create("network", fields.clone()));
+        }
+        let kept = fields.iter().filter(|(field, _)| *field != "bridge");
+        let record = Value::Map(kept.map(|(field, value)| ((*field).to_owned(), value.clone())).collect());
+        let network = self.call("network.create", vec![record]).expect("the record is that of a network");
+        network.as_text().to_owned()
+    }
+
     fn import_into(
         &self,
         vm: &str,
@@ -104,7 +116,7 @@ impl Simulator {
         for (old, fields) in &exported.networks {
             let found = self.edit(|database| find_network(database, fields));
             let network = found.unwrap_or_else(|| {
-                let network = self.edit(|database| database.create("network", fields.clone()));
+                let network = self.make_network(fields, options);
                 made.push(("network", network.clone()));
                 // The mark comes with a write of its own.
                 self.edit(|database| database.set_key("network", &network, IMPORT_TASK, Some(task)));

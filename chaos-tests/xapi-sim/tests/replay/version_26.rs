@@ -49,6 +49,11 @@ fn imports() {
 }
 
 #[test]
+fn imports_that_get_another_bridge() {
+    replay_of("26.1.23", "22-import-bridge");
+}
+
+#[test]
 fn restarts() {
     replay("15-restart");
 }
@@ -70,6 +75,7 @@ fn an_ordinary_life() {
 
 /// Two pools that are fed one recording.
 struct Replay {
+    release: &'static str,
     pool: Simulator,
     /// Of host h3.
     other: Simulator,
@@ -91,11 +97,16 @@ enum Start {
 }
 
 fn replay(name: &str) {
+    replay_of("26.1.4", name);
+}
+
+fn replay_of(release: &'static str, name: &str) {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
-    let text = fs::read_to_string(directory.join(format!("wire/26.1.4/{name}.jsonl"))).unwrap();
+    let text = fs::read_to_string(directory.join(format!("wire/{release}/{name}.jsonl"))).unwrap();
     let (pool, other) = (start("pool-a", 1, &[1, 2]), start("pool-b", 2, &[3]));
     let (names, written) = (Names::of_the_start(&pool.database()), pool.database());
-    let mut replay = Replay { pool, other, names, written, starting: None, exported: None, imported: None };
+    let mut replay =
+        Replay { release, pool, other, names, written, starting: None, exported: None, imported: None };
     let (mut listed, mut compared, mut differing) = (String::new(), 0, 0);
     for line in xapi_recording::read(&text) {
         let is_excepted = exceptions::is_skipped(name, line["seq"].as_u64().unwrap());
@@ -245,7 +256,11 @@ impl Replay {
         if head.starts_with("GET /export?") && self.exported.is_none() {
             self.exported = Some(self.pool.export_vm("web"));
         } else if head.starts_with("PUT /import?") {
-            let options = ImportOptions { is_restore: head.contains("restore=true"), ..Default::default() };
+            let options = ImportOptions {
+                is_restore: head.contains("restore=true"),
+                keeps_bridges: self.release == "26.1.4",
+                ..Default::default()
+            };
             self.imported = self.exported.as_ref().and_then(|vm| self.pool.import_vm(vm, options).ok());
         }
     }

@@ -44,7 +44,7 @@ ip link show dev "${{PORT:?}}" >/dev/null &&
     ))
 }
 
-/// The bridge that Asterism names. An adopted network has other names only in XCP-ng pools.
+/// The bridge that Asterism names. An adopted or imported network has other names only in XCP-ng pools.
 fn bridge(network: &NetworkView) -> Result<String> {
     let own = bridge_name(NetworkId(network.id));
     let problem = match network.bridges().as_slice() {

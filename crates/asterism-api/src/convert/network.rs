@@ -17,7 +17,7 @@ pub fn network(state: &NetworkState, network: &PrivateNetwork) -> v1::Network {
         };
         (state.pool_label(*pool), message)
     });
-    let bridges = network.pools.keys().map(|pool| (state.pool_label(*pool), network.bridge(*pool)));
+    let bridges = network.pools.keys().map(|pool| (state.pool_label(*pool), state.bridge_in(network, *pool)));
     let pool_center = topology.and_then(|topology| topology.pool_center.as_ref());
     let left_out = state.hosts_in_pools_of(network).into_iter().filter_map(|host| {
         let why = network.left_out(host)?.to_string();

@@ -262,7 +262,7 @@ pub struct InterfaceChange {
     pub tunnel: Tunnel,
 }
 
-/// A bridge that its pool made is marked as ours: it carries an adopted network.
+/// A bridge that its pool made is marked as ours: it carries an adopted or imported network.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BridgeClaim {
     pub bridge: RowUuid,
@@ -270,6 +270,8 @@ pub struct BridgeClaim {
     pub network: NetworkId,
     /// The uuid of the pool's network, which the bridge must still have.
     pub uuid: XapiUuid,
+    /// Whether the bridge stays its pool's, and gets only [`crate::IMPORT_KEY`].
+    pub is_imported: bool,
 }
 
 /// A port of the plugin's on an adopted bridge is made ours, with the tunnel that it carries. Its rows stay.

@@ -50,12 +50,14 @@ pub struct HostTarget {
 /// A network's private bridge on one host (schema: `Bridge`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TargetBridge {
-    /// See [`bridge_name`]; an adopted one has the name that its pool gave it.
+    /// See [`bridge_name`]; an adopted or imported one has the name that its pool gave it.
     pub name: String,
     pub network: NetworkId,
     pub owner: BridgeOwner,
     /// Set if, and only if, the owner is [`BridgeOwner::Adopted`].
     pub adoption: Option<BridgeAdoption>,
+    /// `network.uuid` in the pool's XAPI, if the bridge needs [`IMPORT_KEY`].
+    pub imported: Option<XapiUuid>,
     pub datapath: Datapath,
     /// In bytes, for the bridge's own port (schema: `Interface.mtu_request`).
     pub mtu: u16,
@@ -77,7 +79,8 @@ pub struct TargetBridge {
 pub enum BridgeOwner {
     /// Asterism: the row carries [`NETWORK_KEY`].
     Ours,
-    /// The host's pool, whose XAPI plugs the network there: the row carries [`POOL_KEY`].
+    /// The host's pool, whose XAPI plugs the network there: the row carries [`POOL_KEY`]. Its name or
+    /// [`IMPORT_KEY`] tells the network.
     Pool,
     /// The host's pool, with its own name. The row has [`POOL_KEY`], and since its adoption also
     /// [`NETWORK_KEY`].
@@ -97,6 +100,10 @@ pub struct BridgeAdoption {
     /// of these tunnels are taken over or kept, all others are removed.
     pub tunnels: Vec<Tunnel>,
 }
+
+/// The key in `external_ids` of a pool's Bridge whose name does not tell its network. Its value is
+/// `UUID/ID`, and counts only while [`POOL_KEY`] has that uuid.
+pub const IMPORT_KEY: &str = "asterism-imported";
 
 /// The key in `external_ids` of Bridge by which a pool's hosts mark the bridges that they make.
 pub const POOL_KEY: &str = "xs-network-uuids";

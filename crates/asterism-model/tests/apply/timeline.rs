@@ -116,7 +116,7 @@ fn new_bridges_end_in_a_digit_and_old_ones_keep_their_names_after_upgrade_and_re
     let create =
         |prefix: &str, count| (0..count).map(|it| format!("network {prefix}{it} p1\n")).collect::<String>();
     let bridges = |state: &NetworkState| -> Vec<String> {
-        state.networks().values().map(|network| network.bridge(asterism_model::PoolId(1))).collect()
+        state.networks().values().map(|network| state.bridge_in(network, asterism_model::PoolId(1))).collect()
     };
     let old = with(World::of(BEFORE), &create("old", 10)).state;
     assert_eq!(bridges(&old)[8..], ["ast9", "asta", "astb"]);

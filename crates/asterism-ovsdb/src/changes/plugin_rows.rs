@@ -1,8 +1,8 @@
 //! Adopts rows of Xen Orchestra's plugin, and releases them. The rows change in place, so traffic continues.
 
 use asterism_model::{
-    BridgeClaim, BridgeRelease, DSCP_OPTION, NETWORK_KEY, OLD_PLUGIN_PORT_KEYS, PLUGIN_NETWORK_KEY,
-    PortClaim, PortRelease, PortRemoval, TUNNEL_KEY,
+    BridgeClaim, BridgeRelease, DSCP_OPTION, IMPORT_KEY, NETWORK_KEY, OLD_PLUGIN_PORT_KEYS,
+    PLUGIN_NETWORK_KEY, PortClaim, PortRelease, PortRemoval, TUNNEL_KEY,
 };
 use serde_json::json;
 
@@ -17,7 +17,7 @@ use crate::{
 };
 
 impl Builder<'_> {
-    /// Marks a bridge that its pool made for the adopted network.
+    /// Marks a bridge that its pool made for an adopted or imported network.
     pub(super) fn claim_bridge(&mut self, claim: &BridgeClaim) -> Result<(), ChangeRefusal> {
         let what = format!("bridge {}", claim.name);
         let row = self.existing(Table::Bridge, claim.bridge, &what)?;
@@ -31,7 +31,12 @@ impl Builder<'_> {
             wait(Table::Bridge, this(claim.bridge), json!({ "name": claim.name, "external_ids": ids })),
         );
         self.claimed.insert(claim.bridge);
-        let marking = json!([["external_ids", "insert", mark(claim.network)]]);
+        let marking = if claim.is_imported {
+            let key = map_json([(IMPORT_KEY, format!("{}/{}", claim.uuid, claim.network.0))]);
+            json!([["external_ids", "delete", ["set", [IMPORT_KEY]]], ["external_ids", "insert", key]])
+        } else {
+            json!([["external_ids", "insert", mark(claim.network)]])
+        };
         self.mutate(format!("marking {what}"), Table::Bridge, claim.bridge, marking);
         Ok(())
     }

@@ -86,7 +86,7 @@ impl<'a> Targets<'a> {
     /// A network's bridge on a host. The bridge exists from the start, so that VMs can use it. Its tunnels
     /// follow the first election.
     fn bridge(&self, host: &Host, network: &PrivateNetwork) -> TargetBridge {
-        let fabric = Fabric::of(&self.members, network);
+        let (state, fabric) = (self.members.state(), Fabric::of(&self.members, network));
         let ports = fabric.as_ref().map(|fabric| self.ports(host, network, fabric)).unwrap_or_default();
         let adopted = network.pools.get(&host.pool).and_then(|attachment| attachment.adopted.as_ref());
         let adopted = adopted.zip(network.adoption);
@@ -103,10 +103,11 @@ impl<'a> Targets<'a> {
             tunnels: ports.iter().flat_map(|port| port.tunnels.iter().cloned()).collect(),
         });
         TargetBridge {
-            name: network.bridge(host.pool),
+            name: state.bridge_in(network, host.pool),
             network: network.id,
             owner,
             adoption,
+            imported: state.imported_into(host.pool, network.id).map(|it| it.uuid),
             datapath: host.datapath,
             mtu: network.mtu,
             forwards_bpdus: true,

@@ -171,7 +171,7 @@ async fn a_deleted_network_goes_when_no_vm_has_an_interface_on_it() {
     until_true("the network goes with its last VM", || !is_there("blue")).await;
 
     // A backup brings its network along.
-    let options = ImportOptions { pause: PAUSE, is_restore: true };
+    let options = ImportOptions { pause: PAUSE, is_restore: true, keeps_bridges: false };
     pool.import_vm(&backup, options).unwrap();
     controller.pool_where("xcp", "the restored VM is reported", is_reported).await;
     assert_eq!(interfaces(&pool, "halted").len(), 1);

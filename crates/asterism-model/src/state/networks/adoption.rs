@@ -42,7 +42,7 @@ pub struct Adoption {
     pub is_releasing: bool,
 }
 
-/// The XAPI network object that carries an adopted network in one pool.
+/// The XAPI network object that carries an adopted or imported network in one pool.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct AdoptedNetwork {
     /// `network.uuid` in the pool's XAPI.

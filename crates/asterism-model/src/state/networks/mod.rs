@@ -3,6 +3,7 @@
 pub mod addresses;
 pub mod adoption;
 pub mod bfd_address;
+mod bridges;
 pub mod deleted;
 pub mod encryption;
 pub mod exclusions;

@@ -98,12 +98,6 @@ impl PrivateNetwork {
         self.adoption.is_some_and(|adoption| adoption.is_releasing)
     }
 
-    /// The name of the network's bridge on the hosts of a pool. VMs are attached to this bridge.
-    pub fn bridge(&self, pool: PoolId) -> String {
-        let adopted = self.pools.get(&pool).and_then(|attachment| attachment.adopted.as_ref());
-        adopted.map_or_else(|| bridge_name(self.id), |adopted| adopted.bridge.clone())
-    }
-
     /// The transport that carries the network's tunnels on a host. `None` if the host lacks it, or is in
     /// another pool.
     pub fn transport_of<'a>(&self, host: &'a Host) -> Option<&'a Transport> {

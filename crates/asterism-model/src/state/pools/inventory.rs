@@ -10,11 +10,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     base::{
-        id::XapiUuid,
+        id::{NetworkId, XapiUuid},
         name::{Name, TransportName},
     },
     state::{
-        networks::{gateway::tag_text, network::is_default},
+        networks::{adoption::AdoptedNetwork, gateway::tag_text, network::is_default},
         pools::{pool::Transport, xapi::CertificateFingerprint},
         requests::refusal::Listing,
     },
@@ -32,6 +32,10 @@ pub struct PoolInventory {
     /// The networks on NICs, bonds and VLANs, by `network.bridge`. Empty below feature level 5.
     #[serde(default, skip_serializing_if = "is_default")]
     pub networks: BTreeMap<TransportName, SiteNetwork>,
+    /// The networks that have our key, but a bridge that XAPI has named. An import of a VM makes them. Empty
+    /// below feature level 8.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub imported: BTreeMap<NetworkId, AdoptedNetwork>,
 }
 
 impl PoolInventory {

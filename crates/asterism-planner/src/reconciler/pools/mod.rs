@@ -22,6 +22,7 @@ use crate::{
         timing::{self, Settings},
     },
     evidence::{SessionEvidence, TunnelEvidence},
+    rows::pools::imports::imported,
     rows::pools::{Obstacle, PoolLane, difference, down, extension, pool_target},
 };
 
@@ -128,6 +129,10 @@ impl Pools {
         let Some(inventory) = lane.inventory.as_deref() else { return };
         let Some(known) = known.filter(|xapi| !xapi.is_leaving) else { return };
         let mut inventory = inventory.clone();
+        inventory.imported = match &lane.picture {
+            Some(picture) => imported(&context.state, pool, &inventory, picture),
+            None => known.inventory.as_ref().map(|it| it.imported.clone()).unwrap_or_default(),
+        };
         if let Some(before) = &known.inventory {
             let vanished = context.state.hosts_of(pool).filter(|host| lanes.has_vanished(host.id));
             let vanished = BTreeSet::from_iter(vanished.filter_map(|host| Some(host.xapi.as_ref()?.uuid)));

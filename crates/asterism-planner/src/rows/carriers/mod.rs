@@ -57,6 +57,7 @@ impl Targets<'_> {
                     network,
                     owner: BridgeOwner::Ours,
                     adoption: None,
+                    imported: None,
                     datapath: host.datapath,
                     mtu: ETHERNET_MTU,
                     forwards_bpdus: false,

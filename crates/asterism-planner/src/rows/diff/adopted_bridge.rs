@@ -5,8 +5,8 @@
 //! ports are removed last.
 
 use asterism_model::{
-    BridgeClaim, BridgeOwner, BridgeRelease, ObservedBridge, PluginPort, PortClaim, PortRelease, PortRemoval,
-    PortRole, RowUuid, TargetBridge, TargetPort,
+    BridgeClaim, BridgeOwner, BridgeRelease, ObservedBridge, ObservedHost, PluginPort, PoolBridge, PortClaim,
+    PortRelease, PortRemoval, PortRole, RowUuid, TargetBridge, TargetPort, XapiUuid,
 };
 
 use super::{Conflict, HostDiffer};
@@ -44,13 +44,28 @@ impl HostDiffer<'_> {
         shown < adoption.tunnels.len()
     }
 
+    /// Waits for a bridge of the pool. An imported one gets its mark first, and its ports in a later diff.
+    pub(super) fn await_bridge(&mut self, target: &TargetBridge) {
+        let (network, name) = (target.network, target.name.clone());
+        match target.imported.and_then(|uuid| Some((*unmarked(self.observed, target, uuid)?.0, uuid))) {
+            Some((bridge, uuid)) => {
+                self.result.scope.add(network);
+                self.result.diff.claim_bridges.push(BridgeClaim {
+                    bridge,
+                    name,
+                    network,
+                    uuid,
+                    is_imported: true,
+                });
+            }
+            None => _ = self.result.conflicts.insert(Conflict::BridgeAwaited { network, name }),
+        }
+    }
+
     /// Marks a wanted bridge that is not ours yet, and adds what it lacks, in one step.
     pub(super) fn claim_bridge(&mut self, target: &TargetBridge) {
         let Some(adoption) = &target.adoption else { return };
-        let mut bridges = self.observed.pool_bridges.iter();
-        let found = bridges
-            .find(|(_, bridge)| bridge.name == target.name && bridge.networks.contains(&adoption.uuid));
-        let Some((uuid, found)) = found else {
+        let Some((uuid, found)) = unmarked(self.observed, target, adoption.uuid) else {
             // A bridge that is being released is no longer managed.
             if !adoption.is_releasing {
                 let (network, name) = (target.network, target.name.clone());
@@ -67,6 +82,7 @@ impl HostDiffer<'_> {
             name: found.name.clone(),
             network: target.network,
             uuid: adoption.uuid,
+            is_imported: false,
         });
         let bridge = ObservedBridge {
             name: found.name.clone(),
@@ -144,6 +160,15 @@ impl HostDiffer<'_> {
             self.result.diff.release_bridges.push(release);
         }
     }
+}
+
+/// The bridge that the pool has made for its network `uuid`, while it lacks our mark.
+fn unmarked<'a>(
+    observed: &'a ObservedHost,
+    target: &TargetBridge,
+    uuid: XapiUuid,
+) -> Option<(&'a RowUuid, &'a PoolBridge)> {
+    observed.pool_bridges.iter().find(|(_, it)| it.name == target.name && it.networks.contains(&uuid))
 }
 
 /// The plugin's port that contains a tunnel of this port, and that tunnel. `None` if one of our ports already

@@ -70,8 +70,16 @@ impl HostDiffer<'_> {
                     None => vms.datapath,
                 };
             let (name, owner) = (tunnel_bridge_name(network), BridgeOwner::Ours);
-            let tunnels =
-                TargetBridge { name, owner, datapath, ports, adoption: None, firewall: None, ..vms.clone() };
+            let tunnels = TargetBridge {
+                name,
+                owner,
+                datapath,
+                ports,
+                adoption: None,
+                imported: None,
+                firewall: None,
+                ..vms.clone()
+            };
             vms.trunk = Some(network);
             vms.adoption.iter_mut().for_each(|adoption| adoption.tunnels.clear());
             (network, tunnels)

@@ -366,8 +366,7 @@ impl HostDiffer<'_> {
             match target.owner {
                 BridgeOwner::Ours => {}
                 BridgeOwner::Pool => {
-                    let (network, name) = (target.network, target.name.clone());
-                    self.result.conflicts.insert(Conflict::BridgeAwaited { network, name });
+                    self.await_bridge(target);
                     continue;
                 }
                 BridgeOwner::Adopted => {

@@ -6,7 +6,7 @@
 use std::{cell::LazyCell, collections::BTreeSet};
 
 use asterism_model::{
-    Datapath, HostTarget, NetworkId, TargetBridge, bridge_name,
+    Datapath, HostTarget, NetworkId, TargetBridge,
     firewall_rows::tunnel_bridge_name,
     trunk::{Side, is_trunk},
 };
@@ -39,8 +39,7 @@ impl HostDiffer<'_> {
         }
         let added = Vec::from_iter(self.result.diff.add_bridges.iter().map(|bridge| bridge.network));
         let bridges = LazyCell::new(|| -> BTreeSet<NetworkId> {
-            let shown = observed.bridges.values();
-            shown.filter_map(|it| it.network.filter(|id| it.name == bridge_name(*id))).chain(added).collect()
+            observed.bridges.values().filter_map(|it| it.main_of()).chain(added).collect()
         });
         for (&network, bridge) in &target.bridges {
             let shown = observed.trunk_links.get(&network).and_then(|link| link.trunk);

@@ -9,6 +9,7 @@ mod backlog;
 mod blocked;
 mod difference;
 mod extension;
+pub(crate) mod imports;
 mod lane;
 mod leftovers;
 mod settling;

@@ -50,7 +50,7 @@ fn of_network(
             .map(|adopted| PoolAdoption { uuid: adopted.uuid, is_releasing: network.is_releasing() }),
         label: network.name.to_string(),
         description: network.description.clone(),
-        bridge: network.bridge(pool),
+        bridge: members.state().bridge_in(network, pool),
         mtu: network.mtu,
         protocol: network.encapsulation,
         transport: attachment.transport.clone(),

@@ -87,7 +87,8 @@ impl NetworkState {
     fn report_by_level(&self, report: AlarmReport, store_message: StoreMessage) -> AlarmReport {
         let has_ids = self.stores_alarm_ids();
         let open = report.open.iter().map(|(id, alarm)| {
-            let stored = |alarm: &Alarm| if has_ids { self.by_ids(alarm, store_message) } else { alarm.clone() };
+            let stored =
+                |alarm: &Alarm| if has_ids { self.by_ids(alarm, store_message) } else { alarm.clone() };
             (self.stored_key(id), alarm.as_ref().map(stored))
         });
         let stored_key = |id: &str| self.stored_key(id);

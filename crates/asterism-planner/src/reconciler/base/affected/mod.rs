@@ -28,6 +28,7 @@ pub fn affected(
     found.compare_hosts(&before, &after);
     found.compare_shared_gateways(before.state(), after.state());
     found.compare_vlans(before.state(), after.state());
+    found.compare_imports(before.state(), after.state());
     let paced = budget_after.changed(budget_before).chain(budget_before.changed(budget_after));
     found.scopes.extend(paced.map(|host| (host, Scope::All)));
     budget_after.changed_sentinels(budget_before).for_each(|(host, network)| found.add(host, network));
@@ -102,6 +103,18 @@ impl AffectedHosts {
                 if wanted(before, network.id, gateway, host) != wanted(after, network.id, gateway, host) {
                     self.add(host.id, network.id);
                     self.add(host.id, after.owner_id(network.id));
+                }
+            }
+        }
+    }
+
+    /// A pool's inventory says which bridge an imported network has there.
+    fn compare_imports(&mut self, before: &NetworkState, after: &NetworkState) {
+        for (&id, pool) in after.pools() {
+            let inventories = [before.pools().get(&id), Some(pool)].map(|it| it?.xapi()?.inventory.as_ref());
+            for &network in inventories.into_iter().flatten().flat_map(|it| it.imported.keys()) {
+                if before.imported_into(id, network) != after.imported_into(id, network) {
+                    after.hosts_of(id).for_each(|host| self.add(host.id, network));
                 }
             }
         }

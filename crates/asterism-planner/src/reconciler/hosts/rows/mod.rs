@@ -59,10 +59,7 @@ pub fn changed(before: &ObservedHost, after: &ObservedHost) -> Scope {
     }
     changed.extend(earlier.map(|(_, gone)| gone));
     // A bridge with another network's name, or with none, may prevent others.
-    let its_own = |bridge: &&Shared<ObservedBridge>| {
-        let is_adopted = bridge.owner == BridgeOwner::Adopted;
-        bridge.network.filter(|network| is_adopted || bridge.name == bridge_name(*network))
-    };
+    let its_own = |bridge: &&Shared<ObservedBridge>| bridge.main_of();
     let is_carried_otherwise = before.encrypted_by_others != after.encrypted_by_others;
     match changed.iter().map(its_own).collect::<Option<BTreeSet<NetworkId>>>() {
         Some(mut networks) => {

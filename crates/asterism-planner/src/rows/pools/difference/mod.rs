@@ -71,8 +71,8 @@ pub enum Obstacle {
     #[error("network {network}: another network of the pool has bridge {bridge}")]
     BridgeTaken { network: String, bridge: String },
     #[error(
-        "network {network}: the pool's network has bridge {found} instead of {bridge}. Remove its VM \
-         interfaces and run `xe network-destroy`; Asterism then recreates it"
+        "network {network}: the pool's network has bridge {found} instead of {bridge}. If an import has \
+         made it, run `asterctl upgrade finalize`. If it is on a NIC or VLAN, remove its key `asterism-network`"
     )]
     OtherBridge { network: String, bridge: String, found: String },
     #[error(
@@ -236,14 +236,16 @@ impl PoolDiffer<'_> {
     }
 
     fn create(&mut self, network: NetworkId, wanted: &TargetPoolNetwork) {
-        if self.observed.foreign_bridges.contains(&wanted.bridge) {
-            let (network, bridge) = (wanted.label.clone(), wanted.bridge.clone());
+        // The target may still have the bridge of an imported network that is gone.
+        let bridge = asterism_model::bridge_name(network);
+        if self.observed.foreign_bridges.contains(&bridge) {
+            let network = wanted.label.clone();
             return self.found.obstacles.push(Obstacle::BridgeTaken { network, bridge });
         }
         self.found.calls.push(PoolCall::CreateNetwork {
             key: PoolNetworkKey { cluster: self.target.cluster, network },
             label: wanted.label.clone(),
-            bridge: wanted.bridge.clone(),
+            bridge,
             mtu: wanted.mtu,
         });
     }

@@ -22,6 +22,8 @@ struct PoolOrder {
     center_health: Option<Health>,
     /// See [`Succession::missing_paths`].
     missing_paths: Option<usize>,
+    /// A root without a standby fails over only with a leader.
+    lacks_standby: bool,
     /// The number of networks whose pool-center the pool is.
     networks: usize,
     pool: PoolId,
@@ -132,6 +134,7 @@ impl Succession<'_> {
             PoolOrder {
                 center_health: center.map(|center| self.election.health(center)),
                 missing_paths: center.map(|center| self.missing_paths(center)),
+                lacks_standby: stars.get(&pool).is_none_or(|star| star.standby.is_none()),
                 networks: self.election.load.pool(pool),
                 pool,
             }

@@ -13,7 +13,7 @@ const PATCH: &str = "PATCH /v1/networks/blue?wait=committed";
 async fn rules_stay_until_a_request_removes_them() {
     let (cluster, _host, admin) = start().await;
     cluster.issue("viewer", AccessRole::Viewer);
-    let viewer = Caller::of_replica(&cluster, "viewer");
+    let viewer = Caller::of_controller(&cluster, "viewer");
     let rule = json!({"name": "ssh", "action": "allow", "from": "any", "to": "vm:web", "ports": ["tcp/22"]});
     let patch = json!({"firewall": {"mode": "off", "default": "deny", "rules": [rule]}});
     viewer.send(PATCH, patch.clone()).await.expect(403);

@@ -91,23 +91,20 @@ pub(crate) fn fingerprint(records: &Records, host: &ObjectRef) -> Option<Certifi
 /// one. All hosts with the same label get a uuid prefix appended, so that names don't depend on the order of
 /// hosts.
 pub(crate) fn names(records: &Records) -> BTreeMap<XapiUuid, Name> {
+    let of_uuid = |uuid: XapiUuid| uuid.to_string().parse::<Name>().expect("a uuid is a valid name");
     let labels = records.hosts.values().filter_map(|host| {
         let uuid = host.uuid?;
-        Some((uuid, label(host).unwrap_or_else(|| uuid.to_string())))
+        Some((uuid, label(host).and_then(|it| it.parse().ok()).unwrap_or_else(|| of_uuid(uuid))))
     });
-    let mut names: BTreeMap<XapiUuid, String> = labels.collect();
-    rename_shared(&mut names, |uuid, label| {
-        let suffix = format!("-{}", &uuid.to_string()[..8]);
-        let kept = label.len().min(NAME_BYTES - suffix.len());
-        format!("{}{suffix}", &label[..kept])
-    });
+    let mut names: BTreeMap<XapiUuid, Name> = labels.collect();
+    rename_shared(&mut names, |uuid, label| label.with_uuid(uuid));
     // A generated name may collide with another host's label.
-    rename_shared(&mut names, |uuid, _| uuid.to_string());
-    names.into_iter().filter_map(|(uuid, name)| Some((uuid, name.parse().ok()?))).collect()
+    rename_shared(&mut names, |uuid, _| of_uuid(uuid));
+    names
 }
 
-fn rename_shared(names: &mut BTreeMap<XapiUuid, String>, rename: impl Fn(XapiUuid, &str) -> String) {
-    let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+fn rename_shared(names: &mut BTreeMap<XapiUuid, Name>, rename: impl Fn(XapiUuid, &Name) -> Name) {
+    let mut counts: BTreeMap<Name, usize> = BTreeMap::new();
     for name in names.values() {
         *counts.entry(name.clone()).or_default() += 1;
     }

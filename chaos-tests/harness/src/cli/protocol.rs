@@ -32,7 +32,7 @@ pub fn protocol(arguments: &ProtocolArguments) -> anyhow::Result<bool> {
     // A panic is reported as a violation, with its seed.
     std::panic::set_hook(Box::new(|_| {}));
     let options = Options {
-        controllers: arguments.controllers,
+        replicas: arguments.controllers,
         only: arguments.runs.only.clone(),
         broken: arguments.broken,
         is_traced: arguments.runs.trace,
@@ -89,7 +89,7 @@ fn print(out: &mut impl Write, report: &Report, options: &Options, shrinks: bool
         writeln!(out, "  {fault}")?;
     }
     let mut words = format!("asterism-chaos protocol --seed {} --trace", report.seed);
-    if let Some(controllers) = options.controllers {
+    if let Some(controllers) = options.replicas {
         words.push_str(&format!(" --controllers {controllers}"));
     }
     if let Some(broken) = options.broken {

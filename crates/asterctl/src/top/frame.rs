@@ -74,7 +74,7 @@ fn areas(screen: &Screen, area: Rect) -> [Rect; 5] {
 
 /// The height of the controller table and the blank line after it; zero on other tabs.
 fn controllers_height(screen: &Screen) -> u16 {
-    let controllers = screen.answer.as_ref().map_or(0, |answer| answer.cluster.controllers.len());
+    let controllers = screen.answer.as_ref().map_or(0, |answer| answer.cluster.replicas.len());
     if screen.tab == Tab::Cluster && controllers > 0 {
         u16::try_from(controllers + 2).unwrap_or(u16::MAX)
     } else {
@@ -83,7 +83,7 @@ fn controllers_height(screen: &Screen) -> u16 {
 }
 
 fn controller_rows(cluster: &ClusterView) -> Vec<Vec<String>> {
-    cluster.controllers.iter().map(|controller| controller.summary().into()).collect()
+    cluster.replicas.iter().map(|controller| controller.summary().into()).collect()
 }
 
 fn head_line(screen: &Screen, now: Instant) -> Line<'static> {

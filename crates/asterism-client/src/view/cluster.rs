@@ -49,8 +49,8 @@ impl ClusterView {
 
     /// `2 of 3 voters answer`
     pub fn voters_text(&self) -> String {
-        let (answering, voters) = voters(&self.controllers);
-        let hung = self.controllers.iter().filter(|it| it.is_voter && it.hung_disk.is_some());
+        let (answering, voters) = voters(&self.replicas);
+        let hung = self.replicas.iter().filter(|it| it.is_voter && it.hung_disk.is_some());
         match hung_disks(hung.map(|controller| controller.node)) {
             None => format!("{answering} of {voters} voters answer"),
             Some(disks) => format!("{answering} of {voters} voters work ({disks})"),
@@ -130,7 +130,7 @@ impl ControllerView {
 impl ClusterView {
     /// Each pair of controllers that answer, once.
     fn round_trips_text(&self) -> Option<String> {
-        let answering = || self.controllers.iter().filter_map(|it| Some((it.node, it.status.as_ref()?)));
+        let answering = || self.replicas.iter().filter_map(|it| Some((it.node, it.status.as_ref()?)));
         let mut found = Vec::new();
         for (a, left) in answering() {
             for (b, right) in answering().filter(|(b, _)| a < *b) {
@@ -145,8 +145,8 @@ impl ClusterView {
     /// Pairs of controllers whose states differ at the same log index, which means a bug or a broken disk.
     pub fn diverged(&self) -> Vec<String> {
         let mut found = Vec::new();
-        for (position, a) in self.controllers.iter().enumerate() {
-            for b in &self.controllers[position + 1..] {
+        for (position, a) in self.replicas.iter().enumerate() {
+            for b in &self.replicas[position + 1..] {
                 let (Some(left), Some(right)) = (&a.status, &b.status) else { continue };
                 if left.applied_index == right.applied_index && left.digest != right.digest {
                     found.push(format!(
@@ -196,10 +196,10 @@ impl View for ClusterView {
         if self.settings.as_ref().is_some_and(|settings| settings.mode == "read_only") {
             head.push_str("Read-only mode: the leader changes nothing (`asterctl settings`).\n");
         }
-        let rows: Vec<Vec<String>> = self.controllers.iter().map(ControllerView::cells).collect();
+        let rows: Vec<Vec<String>> = self.replicas.iter().map(ControllerView::cells).collect();
         let mut text = format!("{head}\n{}", table(&CONTROLLER_COLUMNS, &rows));
         text.extend(self.round_trips_text());
-        for controller in &self.controllers {
+        for controller in &self.replicas {
             if let Some(error) = &controller.error {
                 text.push_str(&format!("controller {}: {error}\n", controller.node));
             }

@@ -86,7 +86,7 @@ impl OverviewView {
     }
 
     fn controllers_table(&self) -> String {
-        let rows = self.cluster.controllers.iter().map(|controller| controller.summary().into()).collect();
+        let rows = self.cluster.replicas.iter().map(|controller| controller.summary().into()).collect();
         cut(&CONTROLLER_SUMMARY, rows)
     }
 

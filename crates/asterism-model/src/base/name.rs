@@ -4,7 +4,7 @@ use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::id::{HostId, PoolId};
+use crate::base::id::{HostId, PoolId, XapiUuid};
 
 /// The longest name, in bytes. A DNS label has the same limit, so a host's name fits anywhere.
 const MAX_NAME_BYTES: usize = 63;
@@ -80,7 +80,16 @@ impl Name {
     /// Appends a number, as in `host-2`. The name is cut first if the result would be too long.
     #[must_use]
     pub fn numbered(&self, number: u32) -> Self {
-        let end = format!("-{number}");
+        self.ending_in(&format!("-{number}"))
+    }
+
+    /// Appends the start of a uuid in the same way, to tell apart hosts of one label.
+    #[must_use]
+    pub fn with_uuid(&self, uuid: XapiUuid) -> Self {
+        self.ending_in(&format!("-{:.8}", uuid.to_string()))
+    }
+
+    fn ending_in(&self, end: &str) -> Self {
         // Names are ASCII, and can be cut anywhere.
         let kept = self.0.len().min(MAX_NAME_BYTES - end.len());
         Self(format!("{}{end}", &self.0[..kept]))

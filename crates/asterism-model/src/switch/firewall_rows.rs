@@ -129,11 +129,6 @@ impl ObservedFirewall {
 }
 
 impl ObservedBridge {
-    /// The network or trunk whose main bridge this is. A pool may choose the name; our own must fit.
-    pub fn main_of(&self) -> Option<NetworkId> {
-        self.network.filter(|id| self.owner != BridgeOwner::Ours || self.name == crate::bridge_name(*id))
-    }
-
     pub fn is_tunnel_bridge(&self) -> bool {
         self.network.is_some_and(|network| is_tunnel_bridge(network, &self.name))
     }

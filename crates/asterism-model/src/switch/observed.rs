@@ -207,6 +207,13 @@ pub struct ObservedBridge {
     pub guests: BTreeMap<String, ObservedGuest>,
 }
 
+impl ObservedBridge {
+    /// The network or trunk whose main bridge this is. A pool may choose the name; our own must fit.
+    pub fn main_of(&self) -> Option<NetworkId> {
+        self.network.filter(|id| self.owner != BridgeOwner::Ours || self.name == crate::bridge_name(*id))
+    }
+}
+
 /// Further settings of a network's bridge and of the ports in it that decide which frames pass.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct BridgeSettings {

@@ -117,14 +117,14 @@ impl AdminService {
             courier,
             stopped,
         } = handles;
-        let Consensus { node, controller, clock, .. } = consensus.clone();
+        let Consensus { node, replica, clock, .. } = consensus.clone();
         let Config { cluster, pools, .. } = config;
         let timeouts = config.settings.timeouts;
         let delays = Delays { timeouts, session: config.sessions.liveness.until_given_up() };
 
         let reader = Reader::new(node, clock.clone(), timeouts, view.clone());
         let progress = ProgressTracker::new(
-            controller.clone(),
+            replica.clone(),
             reader.clone(),
             clock,
             timeouts,
@@ -132,7 +132,7 @@ impl AdminService {
             stopped.clone(),
         );
         let (receipts, timer) =
-            receipts(metrics.counters.clone(), progress.clone(), controller.clone(), view.clone());
+            receipts(metrics.counters.clone(), progress.clone(), replica.clone(), view.clone());
         let proposer = Proposer::new(consensus.clone(), statuses.clone());
         let writer = Writer {
             consensus: consensus.clone(),
@@ -154,9 +154,9 @@ impl AdminService {
             view: view.clone(),
         };
         let service = Self {
-            router: Router::new(node, controller.clone(), peers.clone()),
+            router: Router::new(node, replica.clone(), peers.clone()),
             forecaster: Forecaster::new(consensus.clone(), reader.clone(), view.clone(), delays),
-            events: Events::new(controller.clone(), stopped),
+            events: Events::new(replica.clone(), stopped),
             pools: XapiPools {
                 consensus: consensus.clone(),
                 writer: writer.clone(),
@@ -171,7 +171,7 @@ impl AdminService {
                 pools: pools.clone(),
                 credentials: credentials.clone(),
             },
-            bootstrap: Bootstrap::new(cluster.clone(), controller, peers, proposer.clone(), upgrades.clone()),
+            bootstrap: Bootstrap::new(cluster.clone(), replica, peers, proposer.clone(), upgrades.clone()),
             certificates: Certificates {
                 consensus: consensus.clone(),
                 proposer: proposer.clone(),

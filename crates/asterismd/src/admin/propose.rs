@@ -50,8 +50,8 @@ impl Proposer {
         operation: Operation,
         request: Option<RequestId>,
     ) -> Result<Proposed, ApiError> {
-        let Consensus { controller, clock, .. } = &self.consensus;
-        let proposed = controller.propose_for(caller, operation, request, clock.wall(), deadline).await;
+        let Consensus { replica, clock, .. } = &self.consensus;
+        let proposed = replica.propose_for(caller, operation, request, clock.wall(), deadline).await;
         match proposed {
             Err(ProposeError::Closed(refusal)) => Err(self.closed(refusal).await),
             proposed => proposed.map_err(proposal_failure),

@@ -22,6 +22,7 @@ use crate::{
     },
     state::{
         NetworkState,
+        cluster::level::FeatureLevel,
         networks::encryption::Guard,
         pools::{
             inventory::{HostInventory, PoolInventory, XapiHost},
@@ -133,10 +134,14 @@ impl NetworkState {
         let Some(before) = self.hosts.get(&id).cloned() else { return };
         let Some(xapi) = &before.xapi else { return };
         let mut host = Host {
-            name: self.free_name(before.pool, &seen.name, Some(id)),
+            name: self.listed_name(&before, xapi.uuid, &seen.name),
             transports: self.usable_transports(&before, seen),
             ..before.clone()
         };
+        if host.name != before.name && self.level >= FeatureLevel::STEADY_NAMES {
+            let (pool, to) = (self.pool_name(host.pool), host.name.clone());
+            self.record_event(EventKind::HostRenamed { pool, host: before.name.clone(), to });
+        }
         let ovsdb = ovsdb_endpoint(seen.address);
         match self.endpoint_conflict(&ovsdb, Some(id)) {
             None => host.ovsdb = ovsdb,
@@ -164,6 +169,16 @@ impl NetworkState {
         if host != before {
             self.store_host(host);
         }
+    }
+
+    /// The name of a known host that its pool lists as `listed`. An inventory adds a uuid to each of several
+    /// equal labels, so that difference comes from the label of another host.
+    fn listed_name(&self, host: &Host, uuid: XapiUuid, listed: &Name) -> Name {
+        let has_same_label = host.name.with_uuid(uuid) == *listed || listed.with_uuid(uuid) == host.name;
+        if has_same_label && self.level >= FeatureLevel::STEADY_NAMES {
+            return host.name.clone();
+        }
+        self.free_name(host.pool, listed, Some(host.id))
     }
 
     /// Stores a changed host with the current revision.

@@ -132,6 +132,7 @@ features! {
     8 as GUEST_TAGS, "VLAN tags of guests on shared tunnels", |_| false;
     // An older version would store another state.
     8 as SECRET_KEYS, "keys of tunnels that can't be guessed", |_| false;
+    8 as STEADY_NAMES, "names of XCP-ng hosts that change only with their own label", |_| false;
     8 as HELD_RESTORES, "waiting for the operator after a restore onto new machines", |_| false;
     8 as SAFE_FIREWALLS, "firewalls that fail closed, and protection of VMs' addresses", |_| false;
     8 as SHARED_BY_DEFAULT, "shared tunnels for new networks, and normal detection for all", |_| false;

@@ -9,7 +9,6 @@ use crate::{
     base::{
         id::{HostId, NetworkId, PoolId},
         name::{Name, TransportName},
-        short_ids::bridge_name,
         text_map::ColumnValue,
     },
     state::{

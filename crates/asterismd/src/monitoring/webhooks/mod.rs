@@ -127,8 +127,8 @@ impl Courier {
     }
 
     fn follow(&self, own: &mut OwnAlarm) {
-        let Consensus { node, clock, controller, .. } = &self.consensus;
-        if controller.removed_by().is_some() {
+        let Consensus { node, clock, replica, .. } = &self.consensus;
+        if replica.removed_by().is_some() {
             own.end(clock.wall(), clock);
         } else if self.consensus.status().member(*node).is_some() {
             own.follow(*self.isolation.borrow(), self.consensus.status().hung_disks(), clock);

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use asterism_model::{
-    BridgeOwner, Encapsulation, NetworkId, ObservedBridge, ObservedHost, ObservedPort, Shared, TextMap,
-    bridge_name, carrier_network, trunk::is_trunk,
+    Encapsulation, NetworkId, ObservedBridge, ObservedHost, ObservedPort, Shared, TextMap, carrier_network,
+    trunk::is_trunk,
 };
 
 use crate::{base::scope::Scope, evidence::picture::Picture};

@@ -56,6 +56,6 @@ fn frequent_changes_name_their_cause_and_the_setting() {
 fn nothing_suggests_a_recovery_while_all_voters_take_part() {
     let mut cluster = healthy().cluster;
     cluster.leader = None;
-    let found = format!("{:?}", controllers::examine(&cluster));
+    let found = format!("{:?}", super::super::controllers::examine(&cluster));
     assert!(found.contains("no controller leads") && !found.contains("recover"), "{found}");
 }

@@ -104,7 +104,9 @@ fn replay_of(release: &'static str, name: &str) {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
     let text = fs::read_to_string(directory.join(format!("wire/{release}/{name}.jsonl"))).unwrap();
     let (pool, other) = (start("pool-a", 1, &[1, 2]), start("pool-b", 2, &[3]));
-    let (names, written) = (Names::of_the_start(&pool.database()), pool.database());
+    // The later recording numbers objects as they appear.
+    let names = if release == "26.1.4" { Names::of_the_start(&pool.database()) } else { Names::default() };
+    let written = pool.database();
     let mut replay =
         Replay { release, pool, other, names, written, starting: None, exported: None, imported: None };
     let (mut listed, mut compared, mut differing) = (String::new(), 0, 0);

@@ -1,6 +1,6 @@
 //! The laboratory: real Open vSwitch hosts, VMs and controllers as network namespaces of one machine.
 //!
-//! The demo, the end-to-end tests, the chaos harness and the benchmarks build on it. A program calls
+//! The end-to-end tests, the chaos harness and the [`driver`] build on it. A program calls
 //! [`sandbox::enter`] first (a test: [`in_sandbox`]) and then [`Lab::builder`]; nothing here touches the
 //! machine's own network, and nothing outlives the process. All calls block, because a laboratory waits for
 //! processes, not for sockets.
@@ -20,6 +20,7 @@ mod controller;
 mod cpu_quota;
 mod daemon;
 pub mod dhcp;
+pub mod driver;
 mod error;
 mod fabric;
 pub mod files;

@@ -1,24 +1,22 @@
 //! Runs each scenario once in its short form, and checks all its promises.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::Path;
 use std::time::Duration;
 
-use asterism_lab::scenario::{self, RunOptions, Scenario};
-use asterism_lab::{LabError, Result, end_to_end, files};
+use asterism_lab::scenario::{self, RunOptions, SCENARIOS, Scenario};
+use asterism_lab::{LabError, Result, end_to_end};
 
 /// Probes cause most of the switches' load. The promised gaps are multiples of this interval.
 const PROBE_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Declares the tests, and the list of their files. The files of one test share a laboratory.
+/// Declares the tests, and the list of their scenarios. The scenarios of one test share a laboratory.
 macro_rules! scenarios {
-    ($($test:ident: $($file:literal)+,)+) => {
-        const RUN_HERE: &[&str] = &[$($($file),+),+];
+    ($($test:ident: $($name:literal)+,)+) => {
+        const RUN_HERE: &[&str] = &[$($($name),+),+];
         $(
             #[test]
             fn $test() {
-                end_to_end!(|| hold(&[$($file),+]));
+                end_to_end!(|| hold(&[$($name),+]));
             }
         )+
     };
@@ -39,43 +37,27 @@ scenarios! {
 
 #[test]
 fn every_scenario_is_run_by_a_test_or_by_the_benchmark_alone() {
-    let files = fs::read_dir(directory()).unwrap().map(|entry| entry.unwrap().path());
-    let files = files.filter(|file| file.extension().is_some_and(|ending| ending == "txt"));
-    let names: BTreeSet<String> =
-        files.map(|file| file.file_stem().unwrap().to_str().unwrap().to_owned()).collect();
-    let of_tests = names.iter().filter(|name| !read(name).unwrap().is_bench_only);
+    let of_tests = SCENARIOS.iter().filter(|scenario| !scenario.is_bench_only);
     let run_here: BTreeSet<&str> = RUN_HERE.iter().copied().collect();
-    assert_eq!(of_tests.map(String::as_str).collect::<BTreeSet<_>>(), run_here);
-    for name in &names {
-        assert!(read(name).unwrap().measures().count() > 0, "{name} measures nothing");
-    }
+    assert_eq!(of_tests.map(|scenario| scenario.name).collect::<BTreeSet<_>>(), run_here);
+    assert!(SCENARIOS.is_sorted_by(|one, next| one.name < next.name), "the names are sorted and unique");
 }
 
 /// Runs scenarios one after the other, inside of the sandbox.
 fn hold(names: &[&str]) -> Result<()> {
-    let scenarios = names.iter().map(|name| read(name)).collect::<Result<Vec<_>>>()?;
-    let mut scenario = scenarios.into_iter().reduce(Scenario::then).unwrap();
+    let scenarios = names.iter().map(|name| Scenario::named(name)).collect::<Result<Vec<_>>>()?;
     // No scenario involves a follower, and heartbeats would compete with the switches.
-    scenario.size.controllers = 1;
-    let options = RunOptions { probe_interval: Some(PROBE_INTERVAL), ..RunOptions::default() };
-    let seen = scenario::run(&scenario, &options, &mut |text| eprintln!("{text}"))?;
+    let options = RunOptions { controllers: 1, probe_interval: PROBE_INTERVAL, is_long: false, keep: None };
+    let seen = scenario::run(&scenarios, &options)?;
     let broken: Vec<String> = seen
         .iter()
-        .flat_map(|seen| seen.broken.iter().map(|broken| format!("{}: {broken}", seen.title)))
+        .flat_map(|seen| seen.findings.broken.iter().map(|broken| format!("{}: {broken}", seen.title)))
         .collect();
-    assert!(broken.is_empty(), "{}: {}", scenario.name, broken.join("\n"));
-    match seen.iter().find(|seen| !seen.not_measured.is_empty()) {
-        Some(seen) => Err(LabError::Busy { what: seen.not_measured.join("; "), lost: seen.control_lost }),
+    assert!(broken.is_empty(), "{}: {}", names.join("+"), broken.join("\n"));
+    match seen.iter().find(|seen| !seen.findings.not_measured.is_empty()) {
+        Some(seen) => {
+            Err(LabError::Busy { what: seen.findings.not_measured.join("; "), lost: seen.control_lost })
+        }
         None => Ok(()),
     }
-}
-
-fn read(name: &str) -> Result<Scenario> {
-    let file = directory().join(format!("{name}.txt"));
-    let text = files::read(&file)?;
-    scenario::parse(name, &text).map_err(|what| LabError::Invalid { what })
-}
-
-fn directory() -> std::path::PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios")
 }

@@ -3,10 +3,10 @@
 use std::{path::PathBuf, process::ExitCode};
 
 use anyhow::Result;
-use asterism_lab::{probe::NOT_MEASURED, sandbox};
+use asterism_lab::{driver::Findings, probe::NOT_MEASURED, sandbox};
 use clap::{Args, ValueEnum};
 
-use crate::distance::{Findings, Options, build_lab, controllers, pools};
+use crate::distance::{Options, controllers, pools, start_testbed};
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
@@ -38,19 +38,18 @@ impl Distance {
     #[expect(clippy::print_stdout, reason = "this is the command's output")]
     pub(super) fn run(self) -> Result<ExitCode> {
         sandbox::enter()?;
-        let mut lab = build_lab()?;
-        let findings = match self.table {
-            Table::Controllers => controllers::measure(&mut lab, &self.options),
-            Table::Pools => pools::measure(&mut lab, &self.options),
+        let (mut testbed, mut findings) = (start_testbed()?, Findings::default());
+        let table = match self.table {
+            Table::Controllers => controllers::measure(&mut testbed.lab, &self.options, &mut findings),
+            Table::Pools => pools::measure(&mut testbed, &self.options, &mut findings),
         };
-        self.keep.iter().try_for_each(|dir| lab.keep_files(dir))?;
-        let Findings { table, broken, not_measured } = findings?;
-        print!("{table}");
+        self.keep.iter().try_for_each(|dir| testbed.lab.keep_files(dir))?;
+        print!("{}", table?);
         if self.no_verdict {
             return Ok(ExitCode::SUCCESS);
         }
-        broken.iter().for_each(|promise| println!("BROKEN  {promise}"));
-        not_measured.iter().for_each(|promise| println!("{NOT_MEASURED} ({promise})"));
-        Ok(super::verdict(!broken.is_empty(), !not_measured.is_empty()))
+        findings.broken.iter().for_each(|promise| println!("BROKEN  {promise}"));
+        findings.not_measured.iter().for_each(|promise| println!("{NOT_MEASURED} ({promise})"));
+        Ok(findings.verdict().into())
     }
 }

@@ -17,7 +17,7 @@ pub(crate) enum Internal {
         #[arg(last = true, required = true)]
         command: Vec<OsString>,
     },
-    /// Run a scenario file once in a new sandbox and print the results as JSON
+    /// Run a scenario once in a new sandbox and print the results as JSON
     Scenario(super::scenario::Once),
     /// Compare throughput and round-trip time between two existing network namespaces
     KernelTraffic(super::shapes::KernelTraffic),

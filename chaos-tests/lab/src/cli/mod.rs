@@ -44,7 +44,7 @@ Then, from another terminal:
   asterism-lab kill c1                                kill a controller; `start c1` restarts it
   asterism-lab reboot p1/h1                           reboot a host with an empty OVSDB
   asterism-lab demo                                   run the demo
-  asterism-lab scenario FILE --runs 10                repeat a scenario; show medians and worst cases
+  asterism-lab scenario NAME --runs 10                repeat a scenario; show medians and worst cases
   asterism-lab upgrade --from OLD/asterismd           test a rolling upgrade
   asterism-lab scale --pools 50 --hosts 16            measure time, CPU, memory and XAPI calls";
 
@@ -88,7 +88,7 @@ enum Command {
     Remote(remote::Action),
     /// Run the demo: inject failures and measure their effect on VM traffic
     Demo(demo::Demo),
-    /// Run scenario files, each in a new laboratory, and check their promises
+    /// Run scenarios, each in a new laboratory, and check their promises
     Scenario(scenario::ScenarioCommand),
     /// Test a rolling upgrade from an older version, including rollback
     Upgrade(upgrade::Upgrade),
@@ -104,8 +104,6 @@ enum Command {
     #[command(hide = true, subcommand)]
     Internal(internal::Internal),
 }
-
-pub(crate) use up::show_logs;
 
 /// Parses the command line and runs the command.
 pub(crate) fn run() -> Result<ExitCode> {
@@ -193,14 +191,5 @@ impl Size {
             .hosts(self.hosts)
             .controllers(self.controllers);
         if self.tcp { builder } else { builder.ovsdb_tls() }
-    }
-}
-
-/// The exit code of a run with checks.
-pub(crate) fn verdict(has_failed: bool, is_too_busy: bool) -> ExitCode {
-    match (has_failed, is_too_busy) {
-        (true, _) => ExitCode::FAILURE,
-        (false, true) => asterism_lab::probe::NOT_MEASURED_CODE.into(),
-        (false, false) => ExitCode::SUCCESS,
     }
 }

@@ -3,7 +3,7 @@
 use std::{process::ExitCode, time::Instant};
 
 use anyhow::{Context, Result};
-use asterism_lab::{Cidr, Lab, OFFICE, sandbox};
+use asterism_lab::{Cidr, OFFICE, sandbox};
 use clap::Args;
 
 use super::{Size, server::Server, wire};
@@ -44,7 +44,7 @@ impl Up {
             eprintln!("A network reaches the machine `{OFFICE}` with `--gateway {gateway}`.");
         }
         if self.size.controllers > 0 && !self.bare {
-            lab.bootstrap_cluster().inspect_err(|_| show_logs(&lab))?;
+            lab.bootstrap_cluster().inspect_err(|_| lab.show_logs())?;
         }
         self.greet(name, &lab.attachment(1), start);
         Server::new(lab, inside.init_pid_outside).serve(&listener)?;
@@ -66,12 +66,5 @@ impl Up {
              \x20 asterism-lab --help                       more commands and examples",
             start.elapsed().as_secs_f64()
         );
-    }
-}
-
-/// Prints the end of each controller's log after a failure.
-pub(crate) fn show_logs(lab: &Lab) {
-    for controller in lab.controllers() {
-        eprintln!("--- c{}:\n{}", controller.node(), controller.log_tail(15));
     }
 }

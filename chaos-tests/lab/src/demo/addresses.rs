@@ -7,11 +7,11 @@ use std::{
 };
 
 use anyhow::{Context as _, Result};
-use asterism_lab::HostName;
+use asterism_lab::{HostName, driver::Testbed};
 
 use super::{
     report::StepResult,
-    testbed::{TIMEOUT, Testbed, announce},
+    testbed::{TIMEOUT, announce},
 };
 
 const NETWORK: &str = "orange";

@@ -1,11 +1,11 @@
 //! Demo steps in which a star-center and the root fail and recover.
 
 use anyhow::{Context, Result};
-use asterism_lab::{HostName, probe::FAILOVER};
+use asterism_lab::{HostName, driver::Testbed, probe::FAILOVER};
 
 use super::{
     report::StepResult,
-    testbed::{BLUE, GREEN_POOL, TIMEOUT, Testbed, announce},
+    testbed::{BLUE, GREEN_POOL, TIMEOUT, announce},
 };
 
 /// Kills the star-center of a pool other than the root's.
@@ -26,7 +26,7 @@ pub(super) fn kill_root(testbed: &mut Testbed) -> Result<StepResult> {
 
 /// Restarts the dead host with its old database. Its tunnels are stale, and another host has its role.
 pub(super) fn revive(testbed: &mut Testbed) -> Result<StepResult> {
-    let host = testbed.dead.take().context("no host is dead")?;
+    let host = testbed.lab.stopped_hosts().pop().context("no host is dead")?;
     let before = testbed.before()?;
     testbed.lab.revive_host(host)?;
     // A host of a XAPI pool boots with an empty switch.
@@ -49,7 +49,6 @@ fn kill(testbed: &mut Testbed, host: HostName, root: HostName) -> Result<StepRes
     let holders_before = testbed.lab.role_holders(BLUE)?;
     let before = testbed.before()?;
     testbed.lab.kill_host(host)?;
-    testbed.dead = Some(host);
     let healed = testbed.wait_until_calm(&before)?;
     let probes = testbed.probes_since(&before);
     announce(testbed.lab.asterctl_ok(&["topology", BLUE])?.trim_end());

@@ -3,11 +3,11 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use asterism_lab::Controller;
+use asterism_lab::{Controller, driver::Testbed};
 
 use super::{
     report::StepResult,
-    testbed::{TIMEOUT, Testbed},
+    testbed::{TIMEOUT, check_untouched},
 };
 
 /// How soon a new leader must accept writes.
@@ -21,7 +21,7 @@ pub(super) fn kill_leader(testbed: &mut Testbed) -> Result<StepResult> {
     testbed.lab.controller_mut(leader)?.kill()?;
     let writable = time_to_write(testbed, "spare-a")?;
     testbed.lab.wait_for_new_epoch(&fences, TIMEOUT)?;
-    let step = testbed.check_untouched(&before)?;
+    let step = check_untouched(testbed, &before)?;
     testbed.lab.controller_mut(leader)?.start()?;
     testbed.lab.wait_for_all_replicas(TIMEOUT)?;
     Ok(step.took("writes accepted", writable, Some(WRITES_WITHIN)).note(format!("the leader was c{leader}")))
@@ -39,7 +39,7 @@ pub(super) fn kill_all(testbed: &mut Testbed) -> Result<StepResult> {
     let led = start.elapsed();
     testbed.lab.wait_for_new_epoch(&fences, TIMEOUT)?;
     testbed.lab.wait_for_all_replicas(TIMEOUT)?;
-    Ok(testbed.check_untouched(&before)?.took("leader elected", led, None))
+    Ok(check_untouched(testbed, &before)?.took("leader elected", led, None))
 }
 
 /// Pauses the leader until another is elected. The old leader resumes unaware that it was deposed.
@@ -53,7 +53,7 @@ pub(super) fn pause_leader(testbed: &mut Testbed) -> Result<StepResult> {
     let claimed = testbed.lab.fences()?;
     testbed.lab.controller_mut(old)?.resume()?;
     testbed.lab.wait_for_all_replicas(TIMEOUT)?;
-    let step = testbed.check_untouched(&before)?;
+    let step = check_untouched(testbed, &before)?;
     let after = testbed.lab.fences()?;
     let backward =
         claimed.iter().filter(|(host, fence)| after.get(host).is_none_or(|now| now.epoch < fence.epoch));

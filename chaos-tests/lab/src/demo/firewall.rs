@@ -5,13 +5,14 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use asterism_lab::{
     HostName,
+    driver::Testbed,
     probe::{OUTAGE, ProbePlan},
     wait,
 };
 
 use super::{
     report::StepResult,
-    testbed::{GREEN, GREEN_POOL, TICK, TIMEOUT, Testbed, announce},
+    testbed::{GREEN, GREEN_POOL, TICK, TIMEOUT, announce},
 };
 
 /// Long enough for TCP to try twice.

@@ -3,12 +3,13 @@
 use anyhow::Result;
 use asterism_lab::{
     Cidr, OFFICE,
+    driver::Testbed,
     probe::{FAILOVER, ProbePlan},
 };
 
 use super::{
     report::StepResult,
-    testbed::{BLUE, TICK, Testbed, announce},
+    testbed::{BLUE, TICK, announce},
 };
 
 /// Joins the network to a VLAN of the root's pool, and kills the root. The VMs only answer the machine.

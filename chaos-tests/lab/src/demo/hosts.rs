@@ -3,11 +3,11 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use asterism_lab::{Daemons, HostName, probe::DEVICE_CHANGE_GAP};
+use asterism_lab::{Daemons, HostName, driver::Testbed, probe::DEVICE_CHANGE_GAP};
 
 use super::{
     report::StepResult,
-    testbed::{BLUE, GREEN_POOL, TIMEOUT, Testbed},
+    testbed::{BLUE, GREEN_POOL, TIMEOUT},
 };
 
 /// A temporary network that shows whether hosts are being programmed.
@@ -55,7 +55,7 @@ pub(super) fn add(testbed: &mut Testbed) -> Result<StepResult> {
     let start = Instant::now();
     let name = testbed.lab.add_host(STATIC_POOL)?;
     testbed.lab.register_host(name)?;
-    testbed.add_vms(BLUE, [name])?;
+    testbed.lab.add_vms_of(BLUE, [name])?;
     let any = testbed.lab.vms().find(|vm| vm.host().pool == 1).context("pool 1 has no VM")?.name().to_owned();
     testbed.lab.wait_for_ping(&format!("blue-{}", name.flat()), &any, TIMEOUT)?;
     let took = start.elapsed();

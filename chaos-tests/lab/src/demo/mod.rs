@@ -22,10 +22,10 @@ mod vms;
 use std::{path::PathBuf, process::ExitCode, time::Instant};
 
 use anyhow::{Context, Result};
-use asterism_lab::{LabBuilder, probe::ATTEMPTS};
+use asterism_lab::{LabBuilder, driver::Testbed, probe::ATTEMPTS};
 
-use report::{Report, StepResult, Verdict};
-use testbed::{Testbed, announce};
+use report::{Report, StepResult};
+use testbed::{BLUE, GREEN, announce, start_testbed};
 
 /// One step of the demo.
 type Step<'a> = &'a dyn Fn(&mut Testbed) -> Result<StepResult>;
@@ -61,14 +61,16 @@ const STEPS: &[Group] = &[
 /// Runs the demo in a new laboratory, inside the sandbox. Copies logs and databases to `keep` at the end.
 pub(crate) fn run(builder: LabBuilder, keep: Option<PathBuf>) -> Result<ExitCode> {
     let start = Instant::now();
-    let testbed = Testbed::build(builder)?;
-    run_steps(testbed, STEPS, ATTEMPTS, start, keep)
+    let testbed = start_testbed(builder)?;
+    run_steps(testbed, STEPS, &[BLUE, GREEN], ATTEMPTS, start, keep)
 }
 
-/// Runs the steps in order and prints the result table.
+/// Runs the steps in order and prints the result table. After each step, the traffic of the `steered`
+/// networks must follow the elected stars.
 fn run_steps(
     mut testbed: Testbed,
     groups: &[Group],
+    steered: &[&str],
     attempts: u32,
     start: Instant,
     keep: Option<PathBuf>,
@@ -81,7 +83,7 @@ fn run_steps(
                 let again =
                     if attempt > 1 { format!(" (attempt {attempt} of {attempts})") } else { String::new() };
                 announce(&format!("\n== {title}{again}"));
-                let result = testbed.take(step);
+                let result = take(&mut testbed, step, steered);
                 announce(&result.summary());
                 let has_stopped = result.has_stopped;
                 report.add(title, result);
@@ -99,5 +101,19 @@ fn run_steps(
         testbed.lab.keep_files(&dir).context("keeping the files of this run")?;
         announce(&format!("logs, configurations and databases are in {}", dir.display()));
     }
-    Ok(crate::cli::verdict(report.count(Verdict::Failed) > 0, report.count(Verdict::NotMeasured) > 0))
+    Ok(report.verdict().into())
+}
+
+/// Runs a step, and turns its error into a result.
+fn take(testbed: &mut Testbed, step: Step, steered: &[&str]) -> StepResult {
+    let start = testbed.probe.mark();
+    let result = step(testbed).and_then(|result| {
+        steered.iter().try_for_each(|network| testbed.lab.wait_until_steered(network))?;
+        Ok(result)
+    });
+    result.unwrap_or_else(|error| {
+        let probes = testbed.probe.report_between(start, testbed.probe.mark()).only(|_| false);
+        testbed.lab.show_logs();
+        StepResult::new(&probes).stopped_by(&error)
+    })
 }

@@ -3,11 +3,11 @@
 use std::time::Instant;
 
 use anyhow::Result;
-use asterism_lab::wait;
+use asterism_lab::{driver::Testbed, wait};
 
 use super::{
     report::StepResult,
-    testbed::{TIMEOUT, Testbed, announce},
+    testbed::{TIMEOUT, announce},
 };
 
 /// The XAPI pool, if the laboratory has one.
@@ -23,15 +23,18 @@ pub(super) fn change_master(testbed: &mut Testbed) -> Result<StepResult> {
             .note("there is no XAPI pool"));
     }
     let xapi = testbed.lab.xapi(POOL)?.simulator().clone();
-    let old = format!("h{}", testbed.master);
-    testbed.master = testbed.master % 2 + 1;
-    let new = format!("h{}", testbed.master);
+    let old = {
+        let database = xapi.database();
+        database.text("host", &database.master(), "name_label").to_owned()
+    };
+    // A repetition hands the role back.
+    let new = if old == "h1" { "h2" } else { "h1" };
     xapi.stop_toolstack(&old);
     wait::until("the controllers detect the lost master", TIMEOUT, || shows(testbed, "lost since"))?;
     announce(testbed.lab.asterctl_ok(&["pool", "show", "p1"])?.trim_end());
     let start = Instant::now();
     xapi.back_up();
-    xapi.seize_mastership(&new);
+    xapi.seize_mastership(new);
     xapi.start_toolstack(&old);
     xapi.recover_slaves();
     wait::until("the controllers find the new master", TIMEOUT, || shows(testbed, "connected since"))?;

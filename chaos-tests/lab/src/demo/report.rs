@@ -5,6 +5,7 @@
 use std::{fmt::Write as _, time::Duration};
 
 use asterism_lab::{
+    driver::{Findings, Verdict},
     probe::{NOT_MEASURED, ProbeReport, ProbeTotals},
     table::align,
 };
@@ -25,21 +26,10 @@ pub(super) struct StepResult {
     rows_needed: usize,
     /// Label and value of the step's measured time.
     took: Option<(&'static str, Duration)>,
-    /// Messages of the failed checks.
-    broken: Vec<String>,
-    /// Whether a check failed that no load of the machine explains.
-    is_unsafe: bool,
+    findings: Findings,
     /// Whether an error ended the step, and with it the demo.
     pub(super) has_stopped: bool,
     notes: Vec<String>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
-    Passed,
-    Failed,
-    /// A gap or a time was too long, and the control pair was late during it.
-    NotMeasured,
 }
 
 impl StepResult {
@@ -57,16 +47,16 @@ impl StepResult {
     #[must_use]
     pub(super) fn nothing_lost(self) -> Self {
         let lost = self.probes.lost;
-        let is_unsafe = self.is_unsafe || !self.probes.longest_measured_gap.is_zero();
-        Self { is_unsafe, ..self }.promise(lost == 0, || format!("{lost} packets lost, expected 0"))
+        let is_measured = !self.probes.longest_measured_gap.is_zero();
+        self.check(lost == 0, is_measured, || format!("{lost} packets lost, expected 0"))
     }
 
     /// No pair may have a gap longer than `limit`.
     #[must_use]
     pub(super) fn no_gap_above(self, limit: Duration) -> Self {
         let gap = self.probes.longest_gap;
-        let is_unsafe = self.is_unsafe || self.probes.longest_measured_gap > limit;
-        Self { is_unsafe, ..self }.promise(gap <= limit, || {
+        let is_measured = self.probes.longest_measured_gap > limit;
+        self.check(gap <= limit, is_measured, || {
             format!("gap of {} ms exceeds the limit of {} ms", gap.as_millis(), limit.as_millis())
         })
     }
@@ -97,19 +87,24 @@ impl StepResult {
         }
     }
 
+    /// A check that is not measured if it fails while the control pair loses probes.
     #[must_use]
-    pub(super) fn promise(mut self, held: bool, otherwise: impl FnOnce() -> String) -> Self {
-        if !held {
-            self.broken.push(otherwise());
-        }
-        self
+    pub(super) fn promise(self, held: bool, otherwise: impl FnOnce() -> String) -> Self {
+        self.check(held, false, otherwise)
     }
 
-    /// Like [`Self::promise`], for a check that no busy machine excuses.
+    /// A check that no busy machine excuses.
     #[must_use]
-    pub(super) fn invariant(mut self, held: bool, otherwise: impl FnOnce() -> String) -> Self {
-        self.is_unsafe |= !held;
-        self.promise(held, otherwise)
+    pub(super) fn invariant(self, held: bool, otherwise: impl FnOnce() -> String) -> Self {
+        self.check(held, true, otherwise)
+    }
+
+    /// If the failure `is_measured`, it counts under any load.
+    fn check(mut self, held: bool, is_measured: bool, otherwise: impl FnOnce() -> String) -> Self {
+        if !held {
+            self.findings.add(otherwise(), !is_measured && self.probes.control_lost > 0);
+        }
+        self
     }
 
     #[must_use]
@@ -118,19 +113,16 @@ impl StepResult {
     }
 
     fn verdict(&self) -> Verdict {
-        match (self.broken.is_empty(), self.is_unsafe || self.probes.control_lost == 0) {
-            (true, _) => Verdict::Passed,
-            (false, true) => Verdict::Failed,
-            (false, false) => Verdict::NotMeasured,
-        }
+        self.findings.verdict()
     }
 
     /// One line for each failed check, or one for all if they are not measured.
     fn findings(&self) -> Vec<String> {
+        let Findings { broken, not_measured } = &self.findings;
         match self.verdict() {
-            Verdict::NotMeasured => vec![format!("{NOT_MEASURED} ({})", self.broken.join("; "))],
+            Verdict::NotMeasured => vec![format!("{NOT_MEASURED} ({})", not_measured.join("; "))],
             Verdict::Passed | Verdict::Failed => {
-                self.broken.iter().map(|it| format!("FAILED: {it}")).collect()
+                broken.iter().chain(not_measured).map(|it| format!("FAILED: {it}")).collect()
             }
         }
     }
@@ -198,7 +190,11 @@ impl Report {
         !self.steps.iter().any(|(known, step)| known == title && step.verdict() == Verdict::NotMeasured)
     }
 
-    pub(super) fn count(&self, verdict: Verdict) -> usize {
+    pub(super) fn verdict(&self) -> Verdict {
+        self.steps.iter().map(|(_, step)| step.verdict()).max().unwrap_or(Verdict::Passed)
+    }
+
+    fn count(&self, verdict: Verdict) -> usize {
         self.steps.iter().filter(|(_, step)| step.verdict() == verdict).count()
     }
 

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use asterism_lab::{BROADCAST_PORT, Vm, broadcast_frame};
+use asterism_lab::{BROADCAST_PORT, Vm, broadcast_frame, driver::Testbed};
 
 use super::{
     report::StepResult,
-    testbed::{BLUE, GREEN, GREEN_POOL, TIMEOUT, Testbed, announce},
+    testbed::{BLUE, GREEN, GREEN_POOL, TIMEOUT, announce},
 };
 
 /// Idle time after which no more frames are expected.
@@ -34,12 +34,12 @@ fn create_with_vms(testbed: &mut Testbed) -> Result<Duration> {
     create(testbed, GREEN, "gre", &[GREEN_POOL])?;
     let took = start.elapsed();
     announce(testbed.lab.asterctl_ok(&["topology"])?.trim_end());
-    testbed.steered = &[BLUE, GREEN];
     let detours = [testbed.lab.detours(BLUE)?, testbed.lab.detours(GREEN)?].concat();
     anyhow::ensure!(detours.is_empty(), "hosts of new networks bypass their centers: {detours:?}");
-    testbed.add_vms(BLUE, hosts.clone())?;
-    testbed.add_vms(GREEN, hosts.into_iter().filter(|host| host.pool == GREEN_POOL))?;
-    testbed.probe_all().map(|()| took)
+    testbed.lab.add_vms_of(BLUE, hosts.clone())?;
+    testbed.lab.add_vms_of(GREEN, hosts.into_iter().filter(|host| host.pool == GREEN_POOL))?;
+    testbed.probe_all()?;
+    Ok(took)
 }
 
 /// Checks that broadcasts arrive once, that networks are isolated, and that an intruder reaches no VM.

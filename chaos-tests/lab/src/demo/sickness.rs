@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use asterism_lab::{Defect, Underlay, probe::ProbePlan, wait};
+use asterism_lab::{Defect, Underlay, driver::Testbed, probe::ProbePlan, wait};
 
 use super::{
     report::StepResult,
-    testbed::{BLUE, CALM, TICK, TIMEOUT, Testbed, announce},
+    testbed::{BLUE, CALM, TICK, TIMEOUT, announce, wait_for_doctor},
 };
 
 const DEFECT: Defect = Defect::Mtu(1400);
@@ -28,7 +28,7 @@ pub(super) fn sicken_star_center(testbed: &mut Testbed) -> Result<StepResult> {
     let (large, before) = (testbed.lab.probe(&plan)?, testbed.before()?);
     testbed.lab.sicken(center, DEFECT)?;
     let healed = large.wait_until_calm(large.mark(), CALM, TIMEOUT, |_| true)?;
-    announce(&format!("   asterctl doctor: {}", testbed.wait_for_doctor(&format!("{center}: it drops"))?));
+    announce(&format!("   asterctl doctor: {}", wait_for_doctor(testbed, &format!("{center}: it drops"))?));
     testbed.lab.restore(center, Underlay::Transport)?;
     Ok(StepResult::new(&testbed.probes_since(&before))
         .rows_needed(testbed.rows_since(&before, |_| true)?.0)

@@ -1,11 +1,11 @@
 //! The demo step in which a site is cut off and returns. Nothing may happen inside the pools.
 
 use anyhow::Result;
-use asterism_lab::{LinkQuality, Links, probe::OUTAGE};
+use asterism_lab::{LinkQuality, Links, driver::Testbed, probe::OUTAGE};
 
 use super::{
     report::StepResult,
-    testbed::{BLUE, TIMEOUT, Testbed, announce},
+    testbed::{BLUE, TIMEOUT, announce, wait_for_doctor},
 };
 
 const LINK: LinkQuality = LinkQuality::round_trip_ms(40);
@@ -19,7 +19,7 @@ pub(super) fn cut_off(testbed: &mut Testbed) -> Result<StepResult> {
     lab.set_links(Links::ALL, LINK)?;
     let (reactions, before) = (lab.reactions_in_pools()?, testbed.before()?);
     lab.cut_links(Links::ALL)?;
-    let line = testbed.wait_for_doctor(&format!("pool {pool} is unreachable"))?;
+    let line = wait_for_doctor(testbed, &format!("pool {pool} is unreachable"))?;
     announce(&format!("   asterctl doctor: {line}"));
     let returned = testbed.before()?;
     lab.restore_links(Links::ALL)?;

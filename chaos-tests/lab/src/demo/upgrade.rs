@@ -12,7 +12,9 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use asterism_lab::{
-    Cidr, ControllerState, HostName, Lab, find_program,
+    Cidr, ControllerState, HostName, Lab,
+    driver::Testbed,
+    find_program,
     probe::{LeakProbe, OUTAGE, ProbePlan},
     wait,
 };
@@ -22,7 +24,7 @@ use super::{
     Step,
     report::StepResult,
     run_steps,
-    testbed::{BLUE, GREEN, TICK, TIMEOUT, Testbed, announce},
+    testbed::{BLUE, GREEN, TICK, TIMEOUT, announce, check_untouched, start_testbed},
 };
 
 /// The replica on whose data the older version is started after finalization.
@@ -38,7 +40,7 @@ pub(crate) fn run(older: &Path, keep: Option<PathBuf>) -> Result<ExitCode> {
     let start = Instant::now();
     let newer = find_program("asterismd")?;
     let builder = Lab::builder().pools(2).hosts(2).controllers(3).asterismd(older.to_owned());
-    let testbed = Testbed::build(builder)?;
+    let testbed = start_testbed(builder)?;
     let level = feature_level(&testbed.lab)?;
     // Only then must the upgrade be finalized.
     let has_lower_level = level < u64::from(FeatureLevel::HIGHEST.number());
@@ -69,7 +71,7 @@ pub(crate) fn run(older: &Path, keep: Option<PathBuf>) -> Result<ExitCode> {
         );
     }
     // A finalized upgrade cannot be repeated.
-    run_steps(testbed, &[&steps], 1, start, keep)
+    run_steps(testbed, &[&steps], &[], 1, start, keep)
 }
 
 /// That of the running, older version.
@@ -83,12 +85,12 @@ fn feature_level(lab: &Lab) -> Result<u64> {
 
 fn open(testbed: &mut Testbed) -> Result<StepResult> {
     testbed.lab.create_network(BLUE, &[1, 2], &["--wait", "verified"])?;
-    testbed.add_vms(BLUE, testbed.lab.host_names())?;
+    testbed.lab.add_vms_of(BLUE, testbed.lab.host_names())?;
     testbed.probe_all()?;
     testbed.lab.wait_until_unwritten(TIMEOUT)?;
     let before = testbed.before()?;
     let versions = testbed.lab.asterctl_ok(&["upgrade", "status"])?;
-    testbed.check_untouched(&before).map(|step| step.note(versions.trim_end().replace('\n', "\n   ")))
+    check_untouched(testbed, &before).map(|step| step.note(versions.trim_end().replace('\n', "\n   ")))
 }
 
 /// Allows only the probes, and starts the `forbidden` traffic.
@@ -102,7 +104,7 @@ fn enforce_firewall(testbed: &Testbed, forbidden: &OnceCell<LeakProbe>) -> Resul
     let pairs = Vec::from_iter(lab.vms().zip(lab.vms().skip(1)));
     let probe = LeakProbe::start(&pairs, Duration::from_millis(10))?;
     forbidden.get_or_init(|| probe);
-    testbed.check_untouched(&testbed.before()?)
+    check_untouched(testbed, &testbed.before()?)
 }
 
 /// The old version can't have both in one network.
@@ -110,17 +112,17 @@ fn add_features(testbed: &mut Testbed) -> Result<StepResult> {
     let gateway = testbed.lab.add_vlan(1, GREEN, Cidr::new([172, 16, 254, 1].into(), 16))?;
     for (network, [option, value]) in [(GREEN, ["--gateway", &gateway]), (SHARED, ["--tunnels", "shared"])] {
         testbed.lab.create_network(network, &[1, 2], &[option, value, "--yes", "--wait", "verified"])?;
-        testbed.add_vms(network, [HostName::new(1, 2), HostName::new(2, 2)])?;
+        testbed.lab.add_vms_of(network, [HostName::new(1, 2), HostName::new(2, 2)])?;
     }
     testbed.probe_only(ProbePlan::new().all_pairs(testbed.lab.vms().chain(testbed.lab.office()), TICK))?;
     testbed.lab.wait_until_all_steered()?;
     testbed.lab.wait_until_unwritten(TIMEOUT)?;
-    testbed.check_untouched(&testbed.before()?)
+    check_untouched(testbed, &testbed.before()?)
 }
 
 fn find_leaks(testbed: &Testbed, forbidden: &LeakProbe, since: Instant) -> Result<StepResult> {
     testbed.lab.wait_until_unwritten(TIMEOUT)?;
-    let (step, leaks) = (testbed.check_untouched(&testbed.before()?)?, forbidden.since(since));
+    let (step, leaks) = (check_untouched(testbed, &testbed.before()?)?, forbidden.since(since));
     let text = format!("{} forbidden packets arrived in {} rounds", leaks.len(), forbidden.rounds());
     Ok(step.invariant(leaks.is_empty(), || text.clone()).note(text))
 }
@@ -133,7 +135,7 @@ fn install_asterctl(testbed: &mut Testbed) -> Result<StepResult> {
     let is_clear = !answer.status.success() && answer.stderr.contains("a controller runs version 0.4.0");
     ensure!(is_clear, "the old version is not named: {}", answer.stderr);
     ensure!(testbed.lab.ctl("audit")? == audit, "the refused command has changed the state");
-    testbed.check_untouched(&before)
+    check_untouched(testbed, &before)
 }
 
 /// Makes a change and undoes it, with the command that controllers of both versions take.
@@ -230,5 +232,5 @@ fn start_left_behind(testbed: &mut Testbed, older: &Path, newer: &Path) -> Resul
     controller.install(newer.to_owned());
     controller.start()?;
     testbed.lab.wait_for_all_replicas(TIMEOUT)?;
-    testbed.check_untouched(&before).map(|step| step.note(format!("last output: {last}")))
+    check_untouched(testbed, &before).map(|step| step.note(format!("last output: {last}")))
 }

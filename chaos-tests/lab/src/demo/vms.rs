@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use asterism_lab::{Migration, probe::DEVICE_CHANGE_GAP};
+use asterism_lab::{Migration, driver::Testbed, probe::DEVICE_CHANGE_GAP};
 
 use super::{
     hosts::leaf,
     report::StepResult,
-    testbed::{BLUE, TIMEOUT, Testbed},
+    testbed::{BLUE, TIMEOUT},
 };
 
 /// How soon after the removal of its old port a VM must be reached.

@@ -11,11 +11,12 @@ use std::{
 use anyhow::{Context, Result};
 use asterism_lab::{
     Lab, LinkQuality, Links,
+    driver::Findings,
     table::{align, median, sorted},
     wait,
 };
 
-use super::{Findings, Options, SITES, TIMEOUT, etcd::Etcd, ms};
+use super::{Options, SITES, TIMEOUT, at_most, etcd::Etcd, ms};
 
 /// Each link, and for how many seconds it is watched.
 const LAN: (LinkQuality, u64) = (LinkQuality::round_trip_ms(0), 20);
@@ -55,10 +56,11 @@ struct Figures {
     replaced_ms: Vec<f64>,
 }
 
-pub(crate) fn measure(lab: &mut Lab, options: &Options) -> Result<Findings> {
+/// Returns the table.
+pub(crate) fn measure(lab: &mut Lab, options: &Options, findings: &mut Findings) -> Result<String> {
     let far = options.select(&FAR, |(quality, _)| quality.to_string())?;
     let mut contenders: [&mut dyn Contender; 2] = [&mut Asterism { writes: 0 }, &mut Etcd::new(lab)?];
-    let (mut findings, mut rows, mut on_lan) = (Findings::default(), Vec::new(), None);
+    let (mut rows, mut on_lan) = (Vec::new(), None);
     for &(quality, seconds) in [&LAN].into_iter().chain(far) {
         let is_lan = quality == LAN.0;
         let title = if is_lan { "LAN".into() } else { quality.to_string() };
@@ -71,12 +73,12 @@ pub(crate) fn measure(lab: &mut Lab, options: &Options) -> Result<Findings> {
             let extra = |time| (time - median(&on_lan[index].command_ms)) / f64::from(quality.round_trip_ms);
             let (usual, worst) = (median(&replaced_ms), replaced_ms[replaced_ms.len() - 1]);
             if index == 0 {
-                findings.at_most(&title, "elections", elections as f64, 0.0);
-                findings.at_most(&title, "ms to replace a leader", worst, replaced_ms_max(quality));
+                at_most(findings, &title, "elections", elections as f64, 0.0);
+                at_most(findings, &title, "ms to replace a leader", worst, replaced_ms_max(quality));
                 if is_lan {
-                    findings.at_most(&title, "ms to replace a leader", usual, REPLACED_ON_LAN_MS_MAX);
+                    at_most(findings, &title, "ms to replace a leader", usual, REPLACED_ON_LAN_MS_MAX);
                 } else {
-                    findings.at_most(&title, "extra round trips", extra(far), EXTRA_ROUND_TRIPS_MAX);
+                    at_most(findings, &title, "extra round trips", extra(far), EXTRA_ROUND_TRIPS_MAX);
                 }
             }
             let row = [
@@ -92,7 +94,7 @@ pub(crate) fn measure(lab: &mut Lab, options: &Options) -> Result<Findings> {
         }
     }
     let head = ["ROUND TRIP", "CLUSTER", "ELECTIONS", "NEW LEADER MS", "COMMAND MS", "EXTRA ROUND TRIPS"];
-    Ok(Findings { table: align(head, rows.into_iter()), ..findings })
+    Ok(align(head, rows.into_iter()))
 }
 
 /// The limit of ADR 46, but at least 3 s. On a lossy link, two of an election's packets may be lost.

@@ -7,12 +7,17 @@ pub(crate) mod pools;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use asterism_lab::Lab;
+use asterism_lab::{
+    Lab,
+    driver::{Findings, Pace, Testbed},
+};
 use clap::{Args, value_parser};
 
 const NETWORK: &str = "blue";
 const SITES: [u8; 3] = [1, 2, 3];
 const TIMEOUT: Duration = Duration::from_secs(60);
+const PACE: Pace =
+    Pace { interval: Duration::from_millis(25), calm: Duration::from_secs(1), timeout: TIMEOUT };
 
 #[derive(Debug, Args)]
 pub(crate) struct Options {
@@ -28,20 +33,12 @@ pub(crate) struct Options {
     only: Option<String>,
 }
 
-#[derive(Default)]
-pub(crate) struct Findings {
-    pub table: String,
-    pub broken: Vec<String>,
-    /// Promises that were missed while the control pair lost probes.
-    pub not_measured: Vec<String>,
-}
-
 /// Three controllers and two pools. `p2` and `c2` are at site 2, and the root of the network is `p1/h1`.
-pub(crate) fn build_lab() -> Result<Lab> {
-    let mut lab = Lab::builder().pools(2).hosts(3).controllers(3).bootstrap()?;
-    lab.spread_over_sites()?;
-    lab.create_network(NETWORK, &[1, 2], &["--wait", "verified"])?;
-    Ok(lab)
+pub(crate) fn start_testbed() -> Result<Testbed> {
+    let mut testbed = Testbed::start(Lab::builder().pools(2).hosts(3).controllers(3), PACE)?;
+    testbed.lab.spread_over_sites()?;
+    testbed.lab.create_network(NETWORK, &[1, 2], &["--wait", "verified"])?;
+    Ok(testbed)
 }
 
 impl Options {
@@ -58,12 +55,11 @@ impl Options {
     }
 }
 
-impl Findings {
-    fn at_most(&mut self, row: &str, what: &str, value: f64, limit: f64) {
-        if value > limit {
-            let value = (value * 10.0).ceil() / 10.0;
-            self.broken.push(format!("{row}: {value} {what}, promised at most {limit}"));
-        }
+/// Records a broken promise if the value exceeds the limit.
+fn at_most(findings: &mut Findings, row: &str, what: &str, value: f64, limit: f64) {
+    if value > limit {
+        let value = (value * 10.0).ceil() / 10.0;
+        findings.broken.push(format!("{row}: {value} {what}, promised at most {limit}"));
     }
 }
 

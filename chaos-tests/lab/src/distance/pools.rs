@@ -4,18 +4,16 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use asterism_lab::{
-    BridgeRef, HostName, Lab, LinkQuality, Links, Underlay, VmSpec, Worker,
-    probe::{OUTAGE, Probe, ProbePlan},
+    HostName, Lab, LinkQuality, Links, Underlay, Worker,
+    driver::{Findings, Testbed},
+    probe::{OUTAGE, ProbePlan},
     table::align,
     wait,
 };
 
-use super::{Findings, NETWORK, Options, TIMEOUT, ms};
+use super::{NETWORK, Options, PACE, TIMEOUT, at_most, ms};
 
-const PROBE_INTERVAL: Duration = Duration::from_millis(25);
-/// Loss-free time after which a network counts as recovered.
-const CALM: Duration = Duration::from_secs(1);
-/// How long a row goes on after that, since the leader may react late.
+/// How long a row goes on after traffic has recovered, since the leader may react late.
 const AFTERMATH_S: u64 = 5;
 const REPAIR_MS_MAX: f64 = 15_000.0;
 /// Of all links, before and after each row.
@@ -42,43 +40,45 @@ const ROWS: [(&str, u64, Trouble); 7] = [
     ("the other site leaves and returns", 30, Trouble::Cut(Links::of(2))),
 ];
 
-pub(crate) fn measure(lab: &mut Lab, options: &Options) -> Result<Findings> {
+/// Returns the table.
+pub(crate) fn measure(testbed: &mut Testbed, options: &Options, findings: &mut Findings) -> Result<String> {
     let selected = options.select(&ROWS, |(title, ..)| (*title).into())?;
-    let bridge = BridgeRef::OfNetwork(lab.network(NETWORK)?.id);
-    lab.add_vms(lab.host_names().into_iter().map(|host| VmSpec::new(NETWORK, bridge.clone(), host)))?;
+    let lab = &mut testbed.lab;
+    lab.add_vms_of(NETWORK, lab.host_names())?;
     // Otherwise the guests' ARP timers would decide when traffic resumes.
     lab.pin_neighbours(NETWORK)?;
     lab.set_links(Links::ALL, HEALTHY)?;
-    let probe = lab.probe(&ProbePlan::new().batched().with_control().all_pairs(lab.vms(), PROBE_INTERVAL))?;
-    recover(lab, &probe)?;
-    let (mut findings, mut rows) = (Findings::default(), Vec::new());
+    let plan = ProbePlan::new().batched().with_control().all_pairs(lab.vms(), PACE.interval);
+    testbed.start_probing(&plan)?;
+    recover(testbed)?;
+    let mut rows = Vec::new();
     for row in selected {
-        let cells = measure_row(lab, &probe, *row, options, &mut findings).context(row.0)?;
+        let cells = measure_row(testbed, *row, options, findings).context(row.0)?;
         eprintln!("{}", cells.join(" | "));
         rows.push(cells);
     }
     let head =
         ["TROUBLE", "LASTS", "RTT", "GAP ACROSS", "RESUMES", "GAP IN P1", "GAP IN P2", "CENTERS", "BFD"];
-    findings.table = align(head, rows.into_iter());
+    let mut table = align(head, rows.into_iter());
     if options.only.is_none() {
         let title = "The leader reaches no host, and a center with single resilience dies";
-        let gap = ms(repair_without_leader(lab, &probe).context(title)?);
-        findings.table += &format!("\n{title}: a gap of {gap:.0} ms.\n");
-        findings.at_most(title, "ms without traffic", gap, REPAIR_MS_MAX);
+        let gap = ms(repair_without_leader(testbed).context(title)?);
+        table += &format!("\n{title}: a gap of {gap:.0} ms.\n");
+        at_most(findings, title, "ms without traffic", gap, REPAIR_MS_MAX);
     }
-    Ok(findings)
+    Ok(table)
 }
 
 fn measure_row(
-    lab: &Lab,
-    probe: &Probe,
+    testbed: &Testbed,
     (title, seconds, trouble): (&str, u64, Trouble),
     options: &Options,
     findings: &mut Findings,
 ) -> Result<[String; 9]> {
+    let Testbed { lab, probe, .. } = testbed;
     if matches!(trouble, Trouble::Cut(_)) && lab.root(NETWORK)?.pool != 1 {
         lab.ctl(&format!("network move-pool-center {NETWORK} --to p1 --wait verified"))?;
-        recover(lab, probe)?;
+        recover(testbed)?;
     }
     let (before, start) = (lab.reactions_in_pools()?, probe.mark());
     let traffic = trouble.begin(lab)?;
@@ -86,14 +86,14 @@ fn measure_row(
     drop(traffic);
     lab.set_links(Links::ALL, HEALTHY)?;
     lab.restore_links(Links::ALL)?;
-    let resumed = recover(lab, probe)?;
+    let resumed = recover(testbed)?;
     wait::pause(options.shorten(AFTERMATH_S));
 
     let (report, after) = (probe.report(start), lab.reactions_in_pools()?);
     let gap = |pool| report.clone().only(|flow| lab.pool_of(flow) == pool).longest_gap();
     let (centers, bfd) = (after.centers.len() - before.centers.len(), after.bfd.len() - before.bfd.len());
     let known = findings.broken.len();
-    findings.at_most(title, "ms without traffic in a pool", ms(gap(Some(1)).max(gap(Some(2)))), ms(OUTAGE));
+    at_most(findings, title, "ms without traffic in a pool", ms(gap(Some(1)).max(gap(Some(2)))), ms(OUTAGE));
     let events = after.centers[before.centers.len()..].iter().chain(&after.bfd[before.bfd.len()..]);
     findings.broken.extend(events.map(|event| format!("{title}: {event}")));
     // The leader's reactions have no gap of their own.
@@ -109,24 +109,24 @@ fn measure_row(
 }
 
 /// Waits until the network is in order, and returns the time until it lost no more probes.
-fn recover(lab: &Lab, probe: &Probe) -> Result<Duration> {
-    let resumed = probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, |_| true)?;
-    wait::until("the network is verified", TIMEOUT, || Ok(lab.ctl("verify")?))?;
-    lab.wait_until_steered(NETWORK)?;
+fn recover(testbed: &Testbed) -> Result<Duration> {
+    let resumed = testbed.wait_until_calm_since(testbed.probe.mark())?;
+    wait::until("the network is verified", TIMEOUT, || Ok(testbed.lab.ctl("verify")?))?;
+    testbed.lab.wait_until_steered(NETWORK)?;
     Ok(resumed)
 }
 
 /// The longest gap when a repair needs a leader, and the current one can't do it.
-fn repair_without_leader(lab: &mut Lab, probe: &Probe) -> Result<Duration> {
-    lab.ctl(&format!("network update {NETWORK} --resilience single --wait verified"))?;
-    recover(lab, probe)?;
-    let (center, leader) = (lab.root(NETWORK)?, lab.wait_for_leader(TIMEOUT)?);
-    let start = probe.mark();
-    lab.hold_back_writes(leader)?;
-    lab.kill_host(center)?;
+fn repair_without_leader(testbed: &mut Testbed) -> Result<Duration> {
+    testbed.lab.ctl(&format!("network update {NETWORK} --resilience single --wait verified"))?;
+    recover(testbed)?;
+    let (center, leader) = (testbed.lab.root(NETWORK)?, testbed.lab.wait_for_leader(TIMEOUT)?);
+    let start = testbed.probe.mark();
+    testbed.lab.hold_back_writes(leader)?;
+    testbed.lab.kill_host(center)?;
     // If nothing is repaired, the gap says so.
-    drop(probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, lab.live_pairs()));
-    Ok(probe.report_of(start, lab.live_pairs()).longest_gap())
+    drop(testbed.wait_until_calm_since(testbed.probe.mark()));
+    Ok(testbed.probe.report_of(start, testbed.lab.live_pairs()).longest_gap())
 }
 
 impl Trouble {

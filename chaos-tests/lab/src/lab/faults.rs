@@ -25,6 +25,15 @@ impl Lab {
         Ok(())
     }
 
+    /// Kills hosts at once. They all lose their tunnels first, because killing a switch takes a while.
+    ///
+    /// # Errors
+    /// When there is no such host.
+    pub fn kill_hosts(&mut self, names: &[HostName]) -> Result<()> {
+        names.iter().try_for_each(|name| self.cut(*name, Underlay::Transport))?;
+        names.iter().try_for_each(|name| self.kill_host(*name))
+    }
+
     /// Restarts a dead host with its old database. A host of a XAPI pool keeps its database in memory and so
     /// restarts with an empty one.
     ///

@@ -96,6 +96,13 @@ impl Lab {
         Tool::new("cp").args(["--recursive", "--no-dereference"]).arg(from).arg(to).run("copying").map(drop)
     }
 
+    /// Prints the end of each controller's log to standard error.
+    pub fn show_logs(&self) {
+        for controller in self.controllers() {
+            eprintln!("--- c{}:\n{}", controller.node(), controller.log_tail(15));
+        }
+    }
+
     pub fn fabric(&self) -> &Fabric {
         &self.fabric
     }
@@ -117,6 +124,11 @@ impl Lab {
     /// The hosts that are neither dead nor frozen.
     pub fn running_hosts(&self) -> impl Iterator<Item = &Host> {
         self.hosts().filter(|host| host.state() == HostState::Running)
+    }
+
+    /// The hosts that are dead or frozen.
+    pub fn stopped_hosts(&self) -> Vec<HostName> {
+        self.hosts().filter(|host| host.state() != HostState::Running).map(Host::name).collect()
     }
 
     /// # Errors

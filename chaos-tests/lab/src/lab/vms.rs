@@ -78,6 +78,15 @@ impl Lab {
         outcome
     }
 
+    /// Adds a [VM of the network](VmSpec::new) to each of these hosts.
+    ///
+    /// # Errors
+    /// As [`Lab::add_vms`], and when there is no such network.
+    pub fn add_vms_of(&mut self, network: &str, hosts: impl IntoIterator<Item = HostName>) -> Result<()> {
+        let bridge = BridgeRef::OfNetwork(self.network(network)?.id);
+        self.add_vms(hosts.into_iter().map(|host| VmSpec::new(network, bridge.clone(), host)))
+    }
+
     /// Creates a VM as a hypervisor starts a new image: its port has the network's MTU, but the guest has
     /// that of Ethernet, and no address.
     ///

@@ -1,31 +1,72 @@
 //! Checks the measurements of an event against its promises. Pure.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
-use super::{
-    ast::{Measure, Place, Promise},
-    tally::Received,
+use super::tally::Received;
+use crate::{
+    address::HostName,
+    driver::{Findings, Roles},
 };
-use crate::address::HostName;
+
+/// An assertion about an event.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Promise {
+    /// Every gap between live VMs is shorter than this.
+    GapBelow(Duration),
+    /// No pair of live VMs loses a probe.
+    NothingLost,
+    /// No database is written, except for fences.
+    NoRows,
+    /// Rows change only on the hosts that this selects, by the roles before or after the event. MAC flushes
+    /// are allowed on all hosts.
+    RowsOnlyOn(fn(&Roles, HostName) -> bool),
+    /// A frame arrives at most once at each VM, and some frames arrive.
+    BroadcastsOnce,
+    /// The same, but a few frames may arrive twice, as they do when a bond switches between live uplinks.
+    NoLoop,
+    /// All roles are filled and all tunnels are up within this time from the start of the event.
+    SettledWithin(Duration),
+}
+
+/// The promised limits; `None` for a figure that is only reported.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Limits {
+    pub gap_ms: Option<u64>,
+    pub lost: Option<u64>,
+    pub settled_ms: Option<u64>,
+}
+
+impl Limits {
+    pub(super) fn of(promises: &[Promise]) -> Self {
+        let mut limits = Self::default();
+        for promise in promises {
+            match *promise {
+                Promise::GapBelow(limit) => limits.gap_ms = Some(milliseconds(limit)),
+                Promise::SettledWithin(limit) => limits.settled_ms = Some(milliseconds(limit)),
+                Promise::NothingLost => limits.lost = Some(0),
+                Promise::NoRows | Promise::RowsOnlyOn(_) | Promise::BroadcastsOnce | Promise::NoLoop => {}
+            }
+        }
+        limits
+    }
+}
 
 /// The figures of one event in one run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Measured {
     pub title: String,
-    /// The number of hosts or networks.
-    pub at: Option<u32>,
     /// Time of day (UTC) at which the event began, to find it in logs.
     pub began: String,
-    /// Descriptions of the affected hosts.
-    pub hosts: Vec<String>,
+    /// The role holders at that time, as text.
+    pub roles: String,
+    pub limits: Limits,
     /// Pairs of VMs whose hosts lived throughout.
     pub pairs: usize,
     /// The longest gap of any pair.
     pub gap_ms: u64,
     /// The longest one during which the control pair was never late.
-    #[serde(default)]
     pub measured_gap_ms: u64,
     /// Probes lost by the pair that lost most.
     pub lost: u64,
@@ -36,23 +77,19 @@ pub struct Measured {
     pub worst: Vec<String>,
     pub broadcasts: Received,
     /// Their duplicates from the moments in which the leader moved a bond between live uplinks.
-    #[serde(default)]
     pub twice_at_drains: u64,
     /// Number of changed rows, by host.
     pub rows: BTreeMap<String, usize>,
-    /// Time from the start of the event until it settled; `None` without `wait settled`.
+    /// Time from the start of the event until it settled; `None` if the event did not wait for that.
     pub settled_ms: Option<u64>,
     /// The longest scheduling stall of the monitors.
     pub stall_ms: u64,
     /// Mean CPU use of the switches, in percent of a core.
     pub switch_percent: f64,
-    /// Promises that did not hold, as text.
-    pub broken: Vec<String>,
-    /// Limits of time or loss that were missed while the control pair lost probes too.
-    #[serde(default)]
-    pub not_measured: Vec<String>,
-    #[serde(default)]
     pub control_lost: u64,
+    /// The promises that did not hold.
+    #[serde(flatten)]
+    pub findings: Findings,
 }
 
 impl Measured {
@@ -73,58 +110,59 @@ pub(super) struct Writes {
 /// Number of copies of one frame that indicates a loop.
 pub const LOOP_COPIES: u8 = 5;
 
-/// Records each violated promise. `concerned` returns whether a host is in the given places.
-pub(super) fn judge(
-    measure: &Measure,
-    seen: &mut Measured,
-    writes: &Writes,
-    concerned: impl Fn(&[Place], HostName) -> bool,
-) {
-    let violation = |promise: &Promise| {
-        let late = |what: &str, ms: u64, limit: u128| {
-            (u128::from(ms) >= limit).then(|| format!("{what} {ms} ms, promised less than {limit} ms"))
-        };
-        match promise {
-            Promise::Gap { below } => late("a gap of", seen.gap_ms, below.as_millis()),
-            Promise::Settled { within } => match seen.settled_ms {
-                Some(ms) => late("settled after", ms, within.as_millis()),
-                None => Some("never settled".to_owned()),
-            },
-            Promise::Lost { at_most } => (seen.lost > *at_most).then(|| {
-                format!(
-                    "a pair lost {} probes, promised {at_most} at most: {}",
-                    seen.lost,
-                    seen.worst.join("; ")
-                )
-            }),
-            Promise::NoRows => {
-                first(&writes.rows, |_| true).or_else(|| first(&writes.transactions, |_| true))
-            }
-            Promise::RowsOnlyOf(places) => first(&writes.rows, |host| !concerned(places, host)),
-            Promise::BroadcastsOnce => {
-                let twice = seen.broadcasts.twice - seen.twice_at_drains + seen.answered_twice;
-                duplicates(seen, twice > 0 || seen.broadcasts.most >= LOOP_COPIES)
-            }
-            Promise::NoLoop => duplicates(seen, seen.broadcasts.most >= LOOP_COPIES),
+/// Finds the violated promises. `roles` has those before and after the event.
+pub(super) fn judge(promises: &[Promise], seen: &Measured, writes: &Writes, roles: &[Roles]) -> Findings {
+    let mut findings = Findings::default();
+    for &promise in promises {
+        if let Some(message) = violation(promise, seen, writes, roles) {
+            findings.add(message, seen.control_lost > 0 && may_come_from_load(promise, seen, writes));
         }
-    };
-    let is_excused = |promise: &&Promise| {
-        let is_loss = match promise {
-            Promise::Gap { below } => u128::from(seen.measured_gap_ms) < below.as_millis(),
-            Promise::Lost { .. } => seen.measured_gap_ms == 0,
-            Promise::Settled { .. } => true,
-            // The leader must flush ports after a switch without CPU time has lost BFD packets.
-            Promise::NoRows => writes.rows.is_empty(),
-            Promise::RowsOnlyOf(_) | Promise::BroadcastsOnce | Promise::NoLoop => false,
-        };
-        is_loss && seen.control_lost > 0
-    };
-    let (excused, strict): (Vec<_>, Vec<_>) = measure.promises.iter().partition(is_excused);
-    [seen.not_measured, seen.broken] =
-        [excused, strict].map(|promises| promises.into_iter().filter_map(violation).collect());
-    if let strange @ 1.. = seen.broadcasts.strange {
-        seen.broken.push(format!("{strange} broadcasts were received in another network"));
     }
+    if let strange @ 1.. = seen.broadcasts.strange {
+        findings.broken.push(format!("{strange} broadcasts were received in another network"));
+    }
+    findings
+}
+
+fn violation(promise: Promise, seen: &Measured, writes: &Writes, roles: &[Roles]) -> Option<String> {
+    let late = |what: &str, ms: u64, limit: Duration| {
+        let limit = milliseconds(limit);
+        (ms >= limit).then(|| format!("{what} {ms} ms, promised less than {limit} ms"))
+    };
+    match promise {
+        Promise::GapBelow(limit) => late("a gap of", seen.gap_ms, limit),
+        Promise::SettledWithin(limit) => match seen.settled_ms {
+            Some(ms) => late("settled after", ms, limit),
+            None => Some("never settled".to_owned()),
+        },
+        Promise::NothingLost => (seen.lost > 0)
+            .then(|| format!("a pair lost {} probes, promised none: {}", seen.lost, seen.worst.join("; "))),
+        Promise::NoRows => first(&writes.rows, |_| true).or_else(|| first(&writes.transactions, |_| true)),
+        Promise::RowsOnlyOn(is_concerned) => {
+            first(&writes.rows, |host| !roles.iter().any(|roles| is_concerned(roles, host)))
+        }
+        Promise::BroadcastsOnce => {
+            let twice = seen.broadcasts.twice - seen.twice_at_drains + seen.answered_twice;
+            duplicates(seen, twice > 0 || seen.broadcasts.most >= LOOP_COPIES)
+        }
+        Promise::NoLoop => duplicates(seen, seen.broadcasts.most >= LOOP_COPIES),
+    }
+}
+
+/// Whether a machine that was busy during the event explains a violation of this promise.
+fn may_come_from_load(promise: Promise, seen: &Measured, writes: &Writes) -> bool {
+    match promise {
+        Promise::GapBelow(limit) => seen.measured_gap_ms < milliseconds(limit),
+        Promise::NothingLost => seen.measured_gap_ms == 0,
+        Promise::SettledWithin(_) => true,
+        // The leader must flush ports after a switch without CPU time has lost BFD packets.
+        Promise::NoRows => writes.rows.is_empty(),
+        Promise::RowsOnlyOn(_) | Promise::BroadcastsOnce | Promise::NoLoop => false,
+    }
+}
+
+pub(super) fn milliseconds(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// How many rows there are on hosts that `which` chooses, and the first few.
@@ -146,18 +184,16 @@ fn duplicates(seen: &Measured, are_too_many: bool) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
-    fn judged(promise: Promise, mut seen: Measured, writes: &Writes) -> Measured {
-        let measure = Measure { title: "x".into(), at: None, steps: Vec::new(), promises: vec![promise] };
-        super::judge(&measure, &mut seen, writes, |_, host| host.pool == 2);
-        seen
+    const ROWS_ONLY_IN_P2: Promise = Promise::RowsOnlyOn(|_, host| host.pool == 2);
+
+    fn judged(promise: Promise, seen: &Measured, writes: &Writes) -> Findings {
+        super::judge(&[promise], seen, writes, &[Roles::default()])
     }
 
     fn judge(promise: Promise, seen: &Measured, writes: &Writes) -> Vec<String> {
-        judged(promise, seen.clone(), writes).broken
+        judged(promise, seen, writes).broken
     }
 
     #[test]
@@ -166,8 +202,8 @@ mod tests {
             let broadcasts = Received { strange, ..Received::default() };
             let seen =
                 Measured { gap_ms, measured_gap_ms, control_lost: 1, broadcasts, ..Measured::default() };
-            let seen = judged(Promise::Gap { below: Duration::from_millis(500) }, seen, &Writes::default());
-            (seen.broken.len(), seen.not_measured.len())
+            let findings = judged(Promise::GapBelow(Duration::from_millis(500)), &seen, &Writes::default());
+            (findings.broken.len(), findings.not_measured.len())
         };
         assert_eq!(
             [verdicts(499, 499, 0), verdicts(900, 500, 0), verdicts(500, 499, 0)],
@@ -183,8 +219,8 @@ mod tests {
         let flush = Writes { transactions: vec![(host, String::new())], ..Writes::default() };
         let wrong = Writes { rows: flush.transactions.clone(), ..flush.clone() };
         assert_eq!(judge(Promise::BroadcastsOnce, &busy, &flush).len(), 1);
-        for promise in [Promise::NoRows, Promise::RowsOnlyOf(Vec::new())] {
-            assert_eq!([&flush, &wrong].map(|writes| judge(promise.clone(), &busy, writes).len()), [0, 1]);
+        for promise in [Promise::NoRows, ROWS_ONLY_IN_P2] {
+            assert_eq!([&flush, &wrong].map(|writes| judge(promise, &busy, writes).len()), [0, 1]);
         }
     }
 
@@ -193,7 +229,7 @@ mod tests {
         let row = |host: &str| (host.parse().unwrap(), "Port x: deleted".to_owned());
         let writes = Writes { rows: vec![row("p2/h1"), row("p3/h1")], ..Writes::default() };
         assert_eq!(
-            judge(Promise::RowsOnlyOf(Vec::new()), &Measured::default(), &writes),
+            judge(ROWS_ONLY_IN_P2, &Measured::default(), &writes),
             ["1 unexpected writes: p3/h1: Port x: deleted"]
         );
         let rewritten = Writes { transactions: writes.rows, ..Writes::default() };

@@ -1,294 +1,188 @@
-//! Runs a scenario once: executes its steps on a testbed and measures its events.
+//! Runs scenarios once: builds their laboratory, and takes the steps between their measured events.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    path::PathBuf,
-    time::{Duration, Instant, SystemTime},
-};
-
-use nix::time::{ClockId, clock_gettime};
+use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
 use super::{
-    ast::{HostVerb, Measure, Place, Promise, Scenario, Verb},
-    broadcasters::Broadcasters,
-    outcome::{Measured, Writes, judge},
-    testbed::{TIMEOUT, Testbed},
+    cases::{Scenario, Setup},
+    measure::Monitors,
+    outcome::Measured,
 };
 use crate::{
-    AllRows, Lab, Underlay,
     address::HostName,
+    controller::Controller,
+    driver::{Pace, Roles, Testbed},
     error::{LabError, Result},
-    probe::{Flow, Probe, ProbePlan},
-    rows::{Journal, RowDiff},
+    host::Host,
+    lab::Lab,
 };
 
-/// Default time between two probes of a pair.
-const TICK: Duration = Duration::from_millis(10);
-/// Loss-free time after which a network counts as recovered. Far longer than BFD and OVSDB delays.
+/// The network that has the VMs. Roles are those of this network.
+pub(super) const NETWORK: &str = "blue";
+pub(super) const TIMEOUT: Duration = Duration::from_secs(90);
 const CALM: Duration = Duration::from_secs(1);
-/// With more VMs, each probes only the next one. All pairs would overload the prober.
-const PAIRS_UP_TO: usize = 12;
-/// Number of pairs with packet loss to list.
-const WORST_SHOWN: usize = 3;
 
 /// How to run a scenario.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct RunOptions {
-    /// For benchmarks: take the longer of a `sleep`'s two times, and do not batch the probes.
+    pub controllers: u8,
+    /// Time between two probes of a pair.
+    pub probe_interval: Duration,
+    /// For benchmarks: let a lasting fault last longer, and do not batch the probes.
     pub is_long: bool,
-    /// Time between two probes of a pair, if not 10 ms. Probes cause most of the switches' CPU load.
-    pub probe_interval: Option<Duration>,
     /// Destination for logs, configurations and databases, also after a failure.
     pub keep: Option<PathBuf>,
 }
 
-/// Runs the scenario inside the sandbox and reports progress to `progress`.
+/// Runs the scenarios in one laboratory, which is repaired between them. Must run inside the sandbox.
 ///
 /// # Errors
 /// When a step fails or times out. A violated promise is not an error.
-pub fn run(
-    scenario: &Scenario,
-    options: &RunOptions,
-    progress: &mut dyn FnMut(&str),
-) -> Result<Vec<Measured>> {
-    let testbed = Testbed::build(scenario, options.is_long)?;
-    let mut run = Run { testbed, options, monitors: None, measured: Vec::new() };
-    let taken = run.take_all(scenario, progress);
+///
+/// # Panics
+/// When there is no scenario, or they need different laboratories.
+pub fn run(scenarios: &[&Scenario], options: &RunOptions) -> Result<Vec<Measured>> {
+    let setup = scenarios[0].setup;
+    assert!(scenarios.iter().all(|scenario| scenario.setup == setup), "the scenarios begin differently");
+    let mut run = Run::start(setup, options)?;
+    let played = scenarios.iter().try_for_each(|scenario| {
+        run.play(scenario).map_err(|error| {
+            run.testbed.lab.show_logs();
+            LabError::Invalid { what: format!("{}: {}", scenario.name, error.chain()) }
+        })
+    });
     if let Some(to) = &options.keep {
         run.testbed.lab.keep_files(to)?;
     }
-    taken.map(|()| run.measured)
+    played.map(|()| run.measured)
 }
 
-struct Run<'a> {
-    testbed: Testbed,
-    options: &'a RunOptions,
-    monitors: Option<Monitors>,
-    measured: Vec<Measured>,
+/// What a scenario acts on.
+pub(super) struct Run {
+    pub(super) testbed: Testbed,
+    pub(super) setup: Setup,
+    pub(super) is_long: bool,
+    pub(super) monitors: Option<Monitors>,
+    pub(super) measured: Vec<Measured>,
+    /// These hosts must hold no role once the networks have settled.
+    pub(super) drained: BTreeSet<HostName>,
+    /// The last known roles, while no controller runs.
+    last_roles: Option<Roles>,
 }
 
-/// The probes and broadcasts that run continuously from the first event on.
-struct Monitors {
-    probe: Probe,
-    broadcasters: Broadcasters,
-    /// Number of broadcast rounds that earlier events have counted; `None` before the first event.
-    counted: Option<usize>,
-}
+impl Run {
+    fn start(setup: Setup, options: &RunOptions) -> Result<Self> {
+        let builder = Lab::builder().pools(setup.pools).xapi_pools(setup.xapi_pools).hosts(setup.hosts);
+        let pace = Pace { interval: options.probe_interval, calm: CALM, timeout: TIMEOUT };
+        Ok(Self {
+            testbed: Testbed::start(builder.controllers(options.controllers), pace)?,
+            setup,
+            is_long: options.is_long,
+            monitors: None,
+            measured: Vec::new(),
+            drained: BTreeSet::new(),
+            last_roles: None,
+        })
+    }
 
-/// The state before an event.
-struct Baseline {
-    rows: AllRows,
-    journals: BTreeMap<HostName, Journal>,
-    living: BTreeSet<HostName>,
-    switch_time: Duration,
-}
-
-impl Run<'_> {
-    fn take_all(&mut self, scenario: &Scenario, progress: &mut dyn FnMut(&str)) -> Result<()> {
-        for step in &scenario.steps {
-            let taken = if let Verb::Measure(measure) = &step.verb {
-                self.measure(measure, progress)
-            } else {
-                self.testbed.look().and_then(|()| self.take(&step.verb))
-            };
-            if let Err(error) = taken {
-                for controller in self.testbed.lab.controllers() {
-                    progress(&format!("--- c{}:\n{}", controller.node(), controller.log_tail(15)));
-                }
-                let what = format!("{}:{}: {}", scenario.name, step.line, error.chain());
-                return Err(LabError::Invalid { what });
-            }
+    fn play(&mut self, scenario: &Scenario) -> Result<()> {
+        let earlier = self.measured.len();
+        if earlier == 0 {
+            self.create_networks()?;
+        } else {
+            self.repair()?;
+        }
+        self.add_vms()?;
+        (scenario.steps)(self)?;
+        if self.measured.len() == earlier {
+            return Err(LabError::Invalid { what: "the scenario measures nothing".into() });
         }
         Ok(())
     }
 
-    fn take(&mut self, verb: &Verb) -> Result<()> {
-        let vms = self.testbed.lab.vms().count();
-        self.testbed.take(verb)?;
+    fn create_networks(&self) -> Result<()> {
+        let pools = Vec::from_iter(1..=self.setup.pools);
+        let options = [self.setup.options, &["--wait", "committed"]].concat();
+        self.testbed.lab.create_network(NETWORK, &pools, &options)?;
+        for number in 2..=self.setup.networks {
+            self.testbed.lab.create_network(&format!("{NETWORK}{number}"), &pools, &options)?;
+        }
+        self.wait_until_settled()
+    }
+
+    /// Revives and undrains all hosts, and restarts the controllers, which then remember no earlier fault.
+    fn repair(&mut self) -> Result<()> {
+        let lab = &mut self.testbed.lab;
+        if self.last_roles.take().is_none() {
+            lab.controllers_mut().try_for_each(Controller::kill)?;
+        }
+        lab.stopped_hosts().into_iter().try_for_each(|host| lab.revive_host(host))?;
+        lab.controllers_mut().try_for_each(Controller::start)?;
+        lab.wait_for_leader(TIMEOUT)?;
+        for host in std::mem::take(&mut self.drained) {
+            request(lab, &format!("host undrain {host}"))?;
+        }
+        self.wait_until_settled()?;
+        // The announcements of hosts that returned are still cached, which a new laboratory's are not. A
+        // switch learns from a cached flow up to 100 ms late.
+        self.testbed.lab.running_hosts().try_for_each(Host::purge_cache)
+    }
+
+    /// Adds a VM to each running host that has none. Half of all VMs only answer.
+    pub(super) fn add_vms(&mut self) -> Result<()> {
+        let lab = &mut self.testbed.lab;
+        let has_no_vm = |host: &HostName| lab.vms().all(|vm| vm.host() != *host);
+        let empty = Vec::from_iter(lab.running_hosts().map(Host::name).filter(has_no_vm));
+        lab.add_vms_of(NETWORK, empty.iter().copied())?;
+        lab.silence_half_of_the_vms()?;
         // Monitors start again only for new VMs. Their closed sockets cause ICMP errors with another DSCP,
         // after which a userspace switch before 3.1.3 can keep a wrong cached flow (docs/tasks/HOSTS.md).
-        if self.testbed.lab.vms().count() != vms {
+        if !empty.is_empty() {
             self.monitors = None;
-        } else if let (Verb::Vms { .. }, Some(monitors)) = (verb, &mut self.monitors) {
-            monitors.counted = None;
+            self.testbed.stop_probing()?;
+        } else if let Some(monitors) = &mut self.monitors {
+            monitors.count_from_next_event();
         }
-        if *verb == Verb::Steer && self.monitors.is_none() && self.testbed.lab.vms().next().is_some() {
+        Ok(())
+    }
+
+    /// The current roles, or the last known ones while no controller runs.
+    pub(super) fn roles(&self) -> Result<Roles> {
+        match &self.last_roles {
+            Some(roles) => Ok(roles.clone()),
+            None => Ok(Roles::of(&self.testbed.lab.topology(NETWORK)?)),
+        }
+    }
+
+    /// Waits until the switches show that no host bypasses its center.
+    pub(super) fn steer(&mut self) -> Result<()> {
+        self.testbed.lab.wait_until_steered(NETWORK)?;
+        if self.monitors.is_none() {
             // The first burst of probes can make BFD fail, and leave a bond on a detour.
-            self.monitors = Some(Monitors::start(&self.testbed.lab, self.options)?);
-            self.testbed.take(verb)?;
+            self.monitors = Some(Monitors::start(&mut self.testbed, self.is_long)?);
+            self.testbed.lab.wait_until_steered(NETWORK)?;
         }
         Ok(())
     }
 
-    fn measure(&mut self, measure: &Measure, progress: &mut dyn FnMut(&str)) -> Result<()> {
-        let mut monitors = match self.monitors.take() {
-            Some(monitors) => monitors,
-            None => Monitors::start(&self.testbed.lab, self.options)?,
-        };
-        let seen = self.observe(measure, &mut monitors)?;
-        self.monitors = Some(monitors);
-        progress(&super::table::sentence(&seen));
-        self.measured.push(seen);
-        Ok(())
+    pub(super) fn stop_controllers(&mut self) -> Result<()> {
+        // A bond that was steered a moment ago still needs the leader's flush.
+        self.testbed.lab.wait_until_unwritten(TIMEOUT)?;
+        self.last_roles = Some(self.roles()?);
+        self.testbed.lab.controllers_mut().try_for_each(Controller::kill)
     }
 
-    fn observe(&mut self, measure: &Measure, monitors: &mut Monitors) -> Result<Measured> {
-        let first = monitors.counted.unwrap_or_else(|| monitors.broadcasters.tally().calls());
-        if measure.promises.contains(&Promise::NoRows) {
-            self.testbed.lab.wait_until_unwritten(TIMEOUT)?;
-        }
-        self.testbed.look()?;
-        let roles_before = self.testbed.roles.clone();
-        let before = Baseline::look(&self.testbed)?;
-        let probe = &monitors.probe;
-        let stays = self.staying(measure, &before.living)?;
-        // Let the load from the queries above subside.
-        probe.wait_until_calm(probe.mark(), CALM / 4, TIMEOUT, &stays)?;
-        monitors.broadcasters.take_stalls();
-
-        let hosts = measure.steps.iter().filter_map(|step| self.testbed.meant(&step.verb)).collect();
-        let (mark, start, began) = (probe.mark(), Instant::now(), time_of_day()?);
-        let mut settled_ms = None;
-        // Hosts that are killed at once lose their tunnels at once. Killing a switch takes a while.
-        for step in &measure.steps {
-            let Verb::Host(HostVerb::Kill, who) = &step.verb else { break };
-            let host = self.testbed.host(who)?;
-            self.testbed.lab.cut(host, Underlay::Transport)?;
-        }
-        for step in &measure.steps {
-            self.testbed.take(&step.verb)?;
-            if step.verb == Verb::WaitSettled {
-                settled_ms = Some(milliseconds(start.elapsed()));
-            }
-        }
-        probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, &stays)?;
-        let report = probe.report_of(mark, &stays);
-        let (stalls, took) = (monitors.broadcasters.take_stalls(), start.elapsed());
-        let calls = monitors.broadcasters.tally();
-        let vms = vms_of(&self.testbed.lab, &before.living);
-        let received = calls.since(first, |vm| vms.contains(vm));
-        monitors.counted = Some(calls.calls());
-        let unexplained = calls.apart_from(&drains(&self.testbed.lab)?).since(first, |vm| vms.contains(vm));
-
-        let writes = before.writes(&self.testbed.lab)?;
-        let mut rows: BTreeMap<String, usize> = BTreeMap::new();
-        for (host, _) in &writes.rows {
-            *rows.entry(host.to_string()).or_default() += 1;
-        }
-        let mut seen = Measured {
-            title: measure.title.clone(),
-            at: measure.at,
-            began,
-            hosts,
-            pairs: report.flows.len(),
-            gap_ms: milliseconds(report.longest_gap()),
-            measured_gap_ms: milliseconds(report.longest_measured_gap()),
-            lost: report.flows.iter().map(|flow| flow.lost()).max().unwrap_or(0),
-            lost_of_all: report.lost(),
-            answered_twice: report.duplicates(),
-            worst: report.worst(WORST_SHOWN).into_iter().map(ToString::to_string).collect(),
-            twice_at_drains: received.twice - unexplained.twice,
-            broadcasts: received,
-            rows,
-            settled_ms,
-            stall_ms: stalls.into_iter().map(|(_, length)| milliseconds(length)).max().unwrap_or(0),
-            switch_percent: before.switch_percent(&self.testbed, took),
-            control_lost: report.control_lost,
-            ..Measured::default()
-        };
-        self.testbed.look()?;
-        let named = &self.testbed.named;
-        let roles = [&roles_before, &self.testbed.roles];
-        let concerned = |places: &[Place], host| roles.iter().any(|roles| roles.is_in(host, places, named));
-        judge(measure, &mut seen, &writes, concerned);
-        Ok(seen)
+    /// Revives a host without measuring that.
+    pub(super) fn revive(&mut self, host: HostName) -> Result<()> {
+        self.testbed.lab.revive_host(host)?;
+        self.wait_until_settled()
     }
 
-    /// Chooses pairs of VMs whose hosts live throughout the event.
-    fn staying(
-        &self,
-        measure: &Measure,
-        living: &BTreeSet<HostName>,
-    ) -> Result<impl Fn(&Flow) -> bool + use<>> {
-        let mut stay = living.clone();
-        for step in &measure.steps {
-            if let Verb::Host(HostVerb::Kill | HostVerb::Reboot | HostVerb::Freeze, who) = &step.verb {
-                stay.remove(&self.testbed.host(who)?);
-            }
-        }
-        let vms = vms_of(&self.testbed.lab, &stay);
-        Ok(move |flow: &Flow| vms.contains(&flow.from) && vms.contains(&flow.to))
+    fn wait_until_settled(&self) -> Result<()> {
+        self.testbed.lab.wait_until_settled(self.setup.networks, &self.drained, TIMEOUT)
     }
 }
 
-impl Monitors {
-    fn start(lab: &Lab, options: &RunOptions) -> Result<Self> {
-        let interval = options.probe_interval.unwrap_or(TICK);
-        let plan = ProbePlan::new().with_control();
-        let plan = if options.is_long { plan } else { plan.batched() };
-        let plan = if lab.vms().count() <= PAIRS_UP_TO {
-            plan.all_pairs(lab.vms(), interval)
-        } else {
-            plan.ring(lab.vms(), interval)
-        };
-        if plan.flows().is_empty() {
-            return Err(LabError::Invalid {
-                what: "nothing to measure: no pair of VMs (`vms` makes them)".into(),
-            });
-        }
-        let (probe, broadcasters) = (lab.probe(&plan)?, Broadcasters::start(lab.vms())?);
-        // Ignore losses while the switches learn the VMs' MACs, and hosts that are already dead.
-        probe.wait_until_calm(probe.mark(), CALM / 4, TIMEOUT, lab.live_pairs())?;
-        Ok(Self { probe, broadcasters, counted: None })
-    }
-}
-
-impl Baseline {
-    fn look(testbed: &Testbed) -> Result<Self> {
-        let (rows, journals) = (testbed.lab.rows()?, testbed.lab.journals()?);
-        let living = testbed.living();
-        let switch_time = switch_time(&testbed.lab);
-        Ok(Self { rows, journals, living, switch_time })
-    }
-
-    fn writes(&self, lab: &Lab) -> Result<Writes> {
-        let diffs = lab.rows_changed_since(&self.rows)?;
-        let rows = diffs.iter().flat_map(RowDiff::with_host).map(|(host, row)| (host, row.to_string()));
-        let written = lab.writes_since(&self.journals)?;
-        let transactions = written.iter().map(|(host, entry)| (*host, entry.to_string())).collect();
-        Ok(Writes { rows: rows.collect(), transactions })
-    }
-
-    fn switch_percent(&self, testbed: &Testbed, took: Duration) -> f64 {
-        let spent = switch_time(&testbed.lab).saturating_sub(self.switch_time);
-        let hosts = f64::from(u32::try_from(testbed.living().len().max(1)).unwrap_or(1));
-        100.0 * spent.as_secs_f64() / took.as_secs_f64() / hosts
-    }
-}
-
-/// When the leader has drained tunnels.
-fn drains(lab: &Lab) -> Result<Vec<SystemTime>> {
-    Ok(lab.journals()?.values().flat_map(Journal::entries).filter_map(|entry| entry.drained_at).collect())
-}
-
-/// Processor time of all running switches so far.
-fn switch_time(lab: &Lab) -> Duration {
-    lab.hosts().map(crate::Host::switch_cpu_time).sum()
-}
-
-/// Names of the VMs on these hosts.
-fn vms_of(lab: &Lab, hosts: &BTreeSet<HostName>) -> BTreeSet<String> {
-    lab.vms().filter(|vm| hosts.contains(&vm.host())).map(|vm| vm.name().to_owned()).collect()
-}
-
-/// UTC to the millisecond, as in the logs of the controllers.
-fn time_of_day() -> Result<String> {
-    let now =
-        clock_gettime(ClockId::CLOCK_REALTIME).map_err(|errno| LabError::io("reading the clock", errno))?;
-    let (seconds, ms) = (now.tv_sec().rem_euclid(24 * 60 * 60), now.tv_nsec() / 1_000_000);
-    Ok(format!("{:02}:{:02}:{:02}.{ms:03}", seconds / 3600, seconds / 60 % 60, seconds % 60))
-}
-
-fn milliseconds(time: Duration) -> u64 {
-    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+/// Runs a command of `asterctl` that changes something. It gives up before the laboratory would kill it.
+pub(super) fn request(lab: &Lab, command: &str) -> Result<()> {
+    lab.ctl(&format!("{command} --wait-timeout {}s", TIMEOUT.as_secs() - 10)).map(drop)
 }

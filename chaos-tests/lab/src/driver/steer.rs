@@ -1,9 +1,11 @@
 //! Waits until the leader has steered every host to its first uplink: leaves and standbys to their
 //! star-center, star-centers to the root. The switches are asked, not the controllers.
 
+use std::time::Duration;
+
 use serde_json::json;
 
-use super::{roles::Roles, testbed::TIMEOUT};
+use super::roles::Roles;
 use crate::{
     address::HostName,
     answers::NetworkStatus,
@@ -13,6 +15,8 @@ use crate::{
     rows::of_network,
     wait::until,
 };
+
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 impl Lab {
     /// The running hosts of a network that bypass a running center, each with that center.

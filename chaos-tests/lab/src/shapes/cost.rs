@@ -9,7 +9,7 @@ use anyhow::{Result, ensure};
 use asterism_lab::{HostName, Lab, wait};
 
 use super::{
-    SHAPES, TIMEOUT, build_lab, create, create_both, samples::Samples, vm_name, wait_until_verified,
+    SHAPES, TIMEOUT, create, create_both, samples::Samples, start_testbed, vm_name, wait_until_verified,
 };
 
 const BROADCASTS: u32 = 50;
@@ -18,7 +18,7 @@ const BROADCAST_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Networks without VMs. Only one shape exists at a time.
 pub(crate) fn measure_idle(hosts: u8, networks: u8, rounds: u16) -> Result<String> {
-    let lab = build_lab(hosts)?;
+    let lab = start_testbed(hosts)?.lab;
     let mut samples = Samples::default();
     for shape in (0..rounds).flat_map(|_| SHAPES) {
         for number in 0..networks {
@@ -38,7 +38,7 @@ pub(crate) fn measure_idle(hosts: u8, networks: u8, rounds: u16) -> Result<Strin
 }
 
 pub(crate) fn measure_broadcasts(hosts: u8, rounds: u16) -> Result<String> {
-    let mut lab = build_lab(hosts)?;
+    let mut lab = start_testbed(hosts)?.lab;
     lab.ctl("settings --bfd-budget 100")?;
     create_both(&mut lab)?;
     let sender = lab.leaves("stars")?[0];

@@ -10,17 +10,23 @@ pub(crate) mod traffic;
 use std::time::Duration;
 
 use anyhow::Result;
-use asterism_lab::{BridgeRef, HostName, Lab, VmSpec, wait};
+use asterism_lab::{
+    HostName, Lab,
+    driver::{Pace, Testbed},
+    wait,
+};
 
 /// Also the names of the networks.
 const SHAPES: [&str; 2] = ["stars", "mesh"];
 /// In dual stars, each pool then has two leaves.
 pub(crate) const HOSTS: u8 = 8;
 const TIMEOUT: Duration = Duration::from_secs(90);
+const PACE: Pace =
+    Pace { interval: Duration::from_millis(10), calm: Duration::from_millis(500), timeout: TIMEOUT };
 
 /// Two pools, each with half of the hosts.
-fn build_lab(hosts: u8) -> Result<Lab> {
-    Ok(Lab::builder().pools(2).hosts(hosts / 2).controllers(1).bootstrap()?)
+fn start_testbed(hosts: u8) -> Result<Testbed> {
+    Ok(Testbed::start(Lab::builder().pools(2).hosts(hosts / 2).controllers(1), PACE)?)
 }
 
 /// Creates a network over both pools.
@@ -33,10 +39,7 @@ fn create(lab: &Lab, name: &str, shape: &str) -> Result<()> {
 fn create_both(lab: &mut Lab) -> Result<()> {
     for shape in SHAPES {
         create(lab, shape, shape)?;
-        let bridge = BridgeRef::OfNetwork(lab.network(shape)?.id);
-        lab.host_names()
-            .into_iter()
-            .try_for_each(|host| lab.add_vm(VmSpec::new(shape, bridge.clone(), host)))?;
+        lab.add_vms_of(shape, lab.host_names())?;
     }
     wait_until_verified(lab)?;
     Ok(lab.wait_until_steered("stars")?)

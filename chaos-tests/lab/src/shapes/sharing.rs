@@ -7,17 +7,14 @@ use std::{
 
 use anyhow::{Context, Result};
 use asterism_lab::{
-    BridgeRef, HostName, Lab, VmSpec,
+    HostName, Lab,
+    driver::Testbed,
     frames::{BROADCAST, FrameSocket, frame, spare_mac},
     probe::ProbePlan,
     wait,
 };
 
-use super::{
-    interruptions::{PROBE_INTERVAL, gap_ms, probe_during},
-    samples::Samples,
-    traffic, vm_name, wait_until_verified,
-};
+use super::{PACE, interruptions::gap_ms, samples::Samples, traffic, vm_name, wait_until_verified};
 
 const MODES: [&str; 2] = ["own", "shared"];
 /// The first has the load or the change. The second shows what that does to others.
@@ -38,7 +35,8 @@ const STORMS: [(&str, u32, u32); 4] = [
 ];
 
 pub(crate) fn measure_traffic(rounds: u16) -> Result<String> {
-    let (mut lab, leaves) = build(&["own", "own", "shared", "shared"])?;
+    let (testbed, leaves) = build(&["own", "own", "shared", "shared"])?;
+    let mut lab = testbed.lab;
     let case = traffic::case(&lab, "via the center", NETWORKS, &[leaves])?;
     lab.controller_mut(1)?.kill()?;
     let columns = ["own", "own, second", "shared", "shared, second"];
@@ -47,8 +45,8 @@ pub(crate) fn measure_traffic(rounds: u16) -> Result<String> {
 
 pub(crate) fn measure_conversions(rounds: u16) -> Result<String> {
     const COLUMNS: [&str; 2] = ["this network", "a shared network"];
-    let (mut lab, _) = build(&MODES)?;
-    let plan = ProbePlan::new().all_pairs(lab.vms(), PROBE_INTERVAL);
+    let (mut testbed, _) = build(&MODES)?;
+    let plan = ProbePlan::new().all_pairs(testbed.lab.vms(), PACE.interval);
     let mut samples = Samples::default();
     for _ in 0..rounds {
         for (row, options) in [
@@ -58,7 +56,7 @@ pub(crate) fn measure_conversions(rounds: u16) -> Result<String> {
             ("shared to own tunnels", "--tunnels own"),
         ] {
             let command = format!("network update {} {options} --yes --wait verified", NETWORKS[0]);
-            let report = probe_during(&mut lab, &plan, |lab| lab.ctl(&command).map(drop))?;
+            let report = testbed.probe_during(&plan, |lab| lab.ctl(&command).map(drop))?;
             for (network, column) in NETWORKS.into_iter().zip(COLUMNS) {
                 samples.add(row, column, gap_ms(&report.clone().only(|flow| flow.from.starts_with(network))));
             }
@@ -69,16 +67,16 @@ pub(crate) fn measure_conversions(rounds: u16) -> Result<String> {
 
 /// The storm is in shared tunnels, or in own ones. So is the probed network.
 pub(crate) fn measure_storms(rounds: u16) -> Result<String> {
-    let mut lab = cluster()?;
+    let mut testbed = start_testbed()?;
     let mut samples = Samples::default();
     for (mode, networks) in MODES.into_iter().zip(NETWORKS.as_chunks::<2>().0) {
-        let leaves = create(&mut lab, networks, &[mode; 2])?;
-        let (sender, plan) = (socket(&lab, networks[0], leaves[0])?, pair(networks[1], leaves));
+        let leaves = create(&mut testbed.lab, networks, &[mode; 2])?;
+        let (sender, plan) = (socket(&testbed.lab, networks[0], leaves[0])?, pair(networks[1], leaves));
         let mut sent = 0;
         for (storm, rate, addresses) in (0..rounds).flat_map(|_| STORMS) {
-            settle(&lab)?;
-            let before = flaps(&lab)?;
-            let report = probe_during(&mut lab, &plan, |_| {
+            settle(&testbed.lab)?;
+            let before = flaps(&testbed.lab)?;
+            let report = testbed.probe_during(&plan, |_| {
                 let start = Instant::now();
                 for number in paced(sent.., rate).take_while(|_| start.elapsed() < STORM_TIME) {
                     sender.send(&frame(BROADCAST, spare_mac(number % addresses), &[], &[]));
@@ -86,7 +84,7 @@ pub(crate) fn measure_storms(rounds: u16) -> Result<String> {
                 }
                 Ok(())
             })?;
-            let after = flaps(&lab)?;
+            let after = flaps(&testbed.lab)?;
             let failed = before.iter().filter(|(tunnel, count)| after.get(*tunnel) != Some(count)).count();
             samples.add(format!("{storm}: gap, ms"), mode, gap_ms(&report));
             samples.add(
@@ -96,41 +94,42 @@ pub(crate) fn measure_storms(rounds: u16) -> Result<String> {
             );
             samples.add(format!("{storm}: BFD down, %"), mode, 100.0 * failed as f64 / before.len() as f64);
         }
-        delete(&lab, networks)?;
+        delete(&testbed.lab, networks)?;
     }
     Ok(samples.ranges(&format!("effect on another network, {rounds} rounds"), &MODES))
 }
 
 pub(crate) fn measure_addresses(rounds: u16) -> Result<String> {
-    let mut lab = cluster()?;
+    let mut testbed = start_testbed()?;
     let mut samples = Samples::default();
     let cases = (0..rounds).flat_map(|_| MODES).flat_map(|mode| [(mode, true), (mode, false)]);
     for (number, (mode, has_leader)) in cases.enumerate() {
         // New networks start with empty MAC tables.
         let names = ["a", "b"].map(|letter| format!("{letter}{number}"));
         let networks = names.each_ref().map(String::as_str);
-        let leaves = create(&mut lab, &networks, &[mode; 2])?;
-        let (holder, caller) = (socket(&lab, networks[0], leaves[0])?, socket(&lab, networks[0], leaves[1])?);
+        let leaves = create(&mut testbed.lab, &networks, &[mode; 2])?;
+        let (holder, caller) =
+            (socket(&testbed.lab, networks[0], leaves[0])?, socket(&testbed.lab, networks[0], leaves[1])?);
         let mut missing = BTreeSet::from_iter((0..ADDRESSES).map(spare_mac));
         paced(missing.iter(), ADDRESS_RATE).for_each(|from| holder.send(&frame(BROADCAST, *from, &[], &[])));
-        settle(&lab)?;
-        let center = lab.root(networks[0])?;
+        settle(&testbed.lab)?;
+        let center = testbed.lab.root(networks[0])?;
         if !has_leader {
-            lab.controller_mut(1)?.kill()?;
+            testbed.lab.controller_mut(1)?.kill()?;
         }
-        let report = probe_during(&mut lab, &pair(networks[1], leaves), |lab| lab.kill_host(center))?;
+        let report = testbed.probe_during(&pair(networks[1], leaves), |lab| lab.kill_host(center))?;
         let case = if has_leader { "leader" } else { "no controller" };
         samples.add(format!("{case}: other network's gap, ms"), mode, gap_ms(&report));
         for attempt in ["first", "second"] {
             call(&caller, &holder, &mut missing);
             samples.add(format!("{case}: unreached, {attempt} try"), mode, missing.len() as f64);
         }
-        lab.revive_host(center)?;
+        testbed.lab.revive_host(center)?;
         if !has_leader {
-            lab.controller_mut(1)?.start()?;
+            testbed.lab.controller_mut(1)?.start()?;
         }
-        wait_until_verified(&lab)?;
-        delete(&lab, &networks)?;
+        wait_until_verified(&testbed.lab)?;
+        delete(&testbed.lab, &networks)?;
     }
     Ok(samples.ranges(&format!("{ADDRESSES} addresses, center dies, {rounds} rounds"), &MODES))
 }
@@ -156,15 +155,15 @@ fn paced<T>(items: impl Iterator<Item = T>, per_second: u32) -> impl Iterator<It
     })
 }
 
-fn cluster() -> Result<Lab> {
-    Ok(Lab::builder().pools(1).hosts(4).controllers(1).bootstrap()?)
+fn start_testbed() -> Result<Testbed> {
+    Ok(Testbed::start(Lab::builder().pools(1).hosts(4).controllers(1), PACE)?)
 }
 
 /// A cluster with one of [`NETWORKS`] for each mode, and the hosts of their VMs.
-fn build(modes: &[&str]) -> Result<(Lab, [HostName; 2])> {
-    let mut lab = cluster()?;
-    let leaves = create(&mut lab, &NETWORKS[..modes.len()], modes)?;
-    Ok((lab, leaves))
+fn build(modes: &[&str]) -> Result<(Testbed, [HostName; 2])> {
+    let mut testbed = start_testbed()?;
+    let leaves = create(&mut testbed.lab, &NETWORKS[..modes.len()], modes)?;
+    Ok((testbed, leaves))
 }
 
 /// Creates networks with one center. Their VMs are on the two leaves of the first, which it returns.
@@ -178,8 +177,7 @@ fn create(lab: &mut Lab, networks: &[&str], modes: &[&str]) -> Result<[HostName;
     let leaves: [HostName; 2] =
         *lab.leaves(networks[0])?.last_chunk().context("the star lacks two leaves")?;
     for network in networks {
-        let bridge = BridgeRef::OfNetwork(lab.network(network)?.id);
-        lab.add_vms(leaves.map(|host| VmSpec::new(network, bridge.clone(), host)))?;
+        lab.add_vms_of(network, leaves)?;
         lab.pin_neighbours(network)?;
     }
     settle(lab).map(|()| leaves)
@@ -202,7 +200,7 @@ fn socket(lab: &Lab, network: &str, host: HostName) -> Result<FrameSocket> {
 }
 
 fn pair(network: &str, [from, to]: [HostName; 2]) -> ProbePlan {
-    ProbePlan::new().pair(&vm_name(network, from), &vm_name(network, to), PROBE_INTERVAL)
+    ProbePlan::new().pair(&vm_name(network, from), &vm_name(network, to), PACE.interval)
 }
 
 /// BFD's count of changes, by the UUID of each tunnel end.

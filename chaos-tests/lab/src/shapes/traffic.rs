@@ -15,7 +15,7 @@ use asterism_lab::{
     table::{median, sorted},
 };
 
-use super::{HOSTS, TIMEOUT, build_lab, create_both, samples::Samples, vm_name};
+use super::{HOSTS, TIMEOUT, create_both, samples::Samples, start_testbed, vm_name};
 
 /// `control` is a second plain tunnel. Its ratio shows the error of the method.
 pub(crate) const NETWORKS: [&str; 4] = ["plain", "control", "mesh", "stars"];
@@ -37,7 +37,7 @@ pub(crate) struct Case {
 }
 
 pub(crate) fn measure(rounds: u16) -> Result<String> {
-    let mut lab = build_lab(HOSTS)?;
+    let mut lab = start_testbed(HOSTS)?.lab;
     create_both(&mut lab)?;
     // The leaves come first in each pool.
     let (leaves, mut hosts) = (lab.leaves("stars")?, lab.host_names());

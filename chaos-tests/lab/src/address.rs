@@ -85,7 +85,7 @@ impl FromStr for HostName {
     }
 }
 
-/// Address of controller replica `node` (1, 2, 3 ...).
+/// Address of controller `node` (1, 2, 3 ...).
 pub fn controller(node: u8) -> Ipv4Addr {
     Ipv4Addr::new(10, 10, 250, node)
 }

@@ -9,20 +9,20 @@ use serde::Deserialize;
 /// `asterctl controller status -o json`.
 #[derive(Clone, Debug, Deserialize)]
 pub struct ClusterStatus {
-    pub replicas: Vec<ReplicaStatus>,
+    pub replicas: Vec<ControllerStatus>,
 }
 
-/// A replica as the answering replica sees it.
+/// A controller as the answering controller sees it.
 #[derive(Clone, Debug, Deserialize)]
-pub struct ReplicaStatus {
+pub struct ControllerStatus {
     pub node: u64,
-    /// `None` while the replica is unreachable.
-    pub status: Option<ReplicaState>,
+    /// `None` while the controller is unreachable.
+    pub status: Option<ControllerProgress>,
 }
 
-/// Role and progress of a replica.
+/// Role and progress of a controller.
 #[derive(Clone, Debug, Deserialize)]
-pub struct ReplicaState {
+pub struct ControllerProgress {
     pub role: String,
     pub term: u64,
     pub leader: Option<u8>,

@@ -86,7 +86,7 @@ impl LabBuilder {
         self
     }
 
-    /// Number of controller replicas. They are started, but the cluster is not initialized.
+    /// Number of controllers. They are started, but the cluster is not initialized.
     #[must_use]
     pub fn controllers(mut self, controllers: u8) -> Self {
         self.controllers = controllers;

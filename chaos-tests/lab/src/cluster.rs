@@ -12,8 +12,8 @@ use serde::de::DeserializeOwned;
 use crate::{
     address::HostName,
     answers::{
-        ClusterStatus, Event, Fence, HostAnswer, HostStatus, NetworkStatus, Reactions, ReplicaState,
-        ReplicaStatus, TopologyStatus,
+        ClusterStatus, ControllerProgress, ControllerStatus, Event, Fence, HostAnswer, HostStatus,
+        NetworkStatus, Reactions, TopologyStatus,
     },
     builder::LabBuilder,
     controller::Controller,
@@ -28,7 +28,7 @@ use crate::{
 
 /// Name of the hosts' transport, as in `--pool p1:storage`.
 pub const TRANSPORT: &str = "storage";
-/// Time for new replicas to start listening, with a margin for a busy machine.
+/// Time for new controllers to start listening, with a margin for a busy machine.
 const READY: Duration = Duration::from_secs(30);
 
 impl LabBuilder {
@@ -44,7 +44,7 @@ impl Lab {
     /// Initializes the cluster and registers all pools and hosts.
     ///
     /// # Errors
-    /// When the replicas do not listen within 30 s, or refuse something.
+    /// When the controllers do not listen within 30 s, or refuse something.
     pub fn bootstrap_cluster(&self) -> Result<()> {
         self.bootstrap_cluster_of(&self.controllers().map(Controller::node).collect::<Vec<_>>())
     }
@@ -52,7 +52,7 @@ impl Lab {
     /// Like [`Lab::bootstrap_cluster`], with only these controllers as members.
     ///
     /// # Errors
-    /// When the replicas do not listen within 30 s, or refuse something.
+    /// When the controllers do not listen within 30 s, or refuse something.
     pub fn bootstrap_cluster_of(&self, nodes: &[u8]) -> Result<()> {
         self.init_cluster_of(nodes)?;
         if self.has_own_tunnels {
@@ -108,17 +108,17 @@ impl Lab {
     /// Initializes an empty cluster.
     ///
     /// # Errors
-    /// When the replicas do not listen within 30 s, or refuse.
+    /// When the controllers do not listen within 30 s, or refuse.
     pub fn init_cluster(&self) -> Result<()> {
         self.init_cluster_of(&self.controllers().map(Controller::node).collect::<Vec<_>>())
     }
 
     fn init_cluster_of(&self, nodes: &[u8]) -> Result<()> {
-        // A fixed id lets the replicas recognize a retry.
+        // A fixed id lets the controllers recognize a retry.
         let id = random_cluster_id()?;
         let members: Vec<String> = self
             .controllers()
-            .filter(|replica| nodes.contains(&replica.node()))
+            .filter(|controller| nodes.contains(&controller.node()))
             .map(Controller::as_member)
             .collect();
         let members = members.iter().flat_map(|member| ["--controller", member.as_str()]);
@@ -149,34 +149,34 @@ impl Lab {
             .map(drop)
     }
 
-    /// Waits until a replica leads, and returns its number.
+    /// Waits until a controller leads, and returns its number.
     ///
     /// # Errors
-    /// [`LabError::Deadline`] with the last status of the replicas.
+    /// [`LabError::Deadline`] with the last status of the controllers.
     pub fn wait_for_leader(&self, deadline: Duration) -> Result<u8> {
         until("a leader", deadline, || {
             let status = self.cluster_status()?;
-            let leads = |replica: &&ReplicaStatus| {
-                replica.status.as_ref().is_some_and(|state| state.role == "leader")
+            let leads = |controller: &&ControllerStatus| {
+                controller.status.as_ref().is_some_and(|state| state.role == "leader")
             };
-            let leader = status.replicas.iter().find(leads).map(|replica| replica.node);
+            let leader = status.replicas.iter().find(leads).map(|controller| controller.node);
             leader
                 .and_then(|node| u8::try_from(node).ok())
                 .ok_or_else(|| format!("no controller leads: {status:?}"))
         })
     }
 
-    /// Waits until all replicas answer and have applied the same log to the same state; returns that state's
-    /// revision.
+    /// Waits until all controllers answer and have applied the same log to the same state; returns that
+    /// state's revision.
     ///
     /// # Errors
-    /// [`LabError::Deadline`] with the progress of each replica.
-    pub fn wait_for_all_replicas(&self, deadline: Duration) -> Result<u64> {
+    /// [`LabError::Deadline`] with the progress of each controller.
+    pub fn wait_for_all_controllers(&self, deadline: Duration) -> Result<u64> {
         until("all controllers hold the same state", deadline, || {
             let status = self.cluster_status()?;
-            let states: Vec<&ReplicaState> =
-                status.replicas.iter().filter_map(|replica| replica.status.as_ref()).collect();
-            let equal = |pair: &[&ReplicaState]| {
+            let states: Vec<&ControllerProgress> =
+                status.replicas.iter().filter_map(|controller| controller.status.as_ref()).collect();
+            let equal = |pair: &[&ControllerProgress]| {
                 (pair[0].applied_index, &pair[0].digest) == (pair[1].applied_index, &pair[1].digest)
             };
             let all = states.len() == status.replicas.len() && states.windows(2).all(equal);
@@ -186,20 +186,20 @@ impl Lab {
         })
     }
 
-    /// The role that a replica reports; `None` while it is unreachable.
+    /// The role that a controller reports; `None` while it is unreachable.
     ///
     /// # Errors
-    /// When no replica answers.
+    /// When no controller answers.
     pub fn role_of(&self, node: u8) -> Result<Option<String>> {
         let status = self.cluster_status()?;
-        let replica = status.replicas.into_iter().find(|replica| replica.node == u64::from(node));
-        Ok(replica.and_then(|replica| replica.status).map(|state| state.role))
+        let controller = status.replicas.into_iter().find(|controller| controller.node == u64::from(node));
+        Ok(controller.and_then(|controller| controller.status).map(|state| state.role))
     }
 
     /// The leader's view of a host.
     ///
     /// # Errors
-    /// When no replica answers, or there is no such host.
+    /// When no controller answers, or there is no such host.
     pub fn host_status(&self, name: HostName) -> Result<HostStatus> {
         let answer: HostAnswer = self.ask_json(&["host", "show", &name.to_string()])?;
         answer.status.ok_or_else(|| LabError::Unreadable {
@@ -209,25 +209,25 @@ impl Lab {
     }
 
     /// # Errors
-    /// When no replica answers.
+    /// When no controller answers.
     pub fn cluster_status(&self) -> Result<ClusterStatus> {
         self.ask_json(&["controller", "status"])
     }
 
     /// # Errors
-    /// When no replica answers, or there is no such network.
+    /// When no controller answers, or there is no such network.
     pub fn network(&self, name: &str) -> Result<NetworkStatus> {
         self.ask_json(&["network", "show", name])
     }
 
     /// # Errors
-    /// When no replica answers, or there is no such network.
+    /// When no controller answers, or there is no such network.
     pub fn topology(&self, network: &str) -> Result<TopologyStatus> {
         self.ask_json(&["topology", network])
     }
 
     /// # Errors
-    /// When no replica answers, or the network has no root.
+    /// When no controller answers, or the network has no root.
     pub fn root(&self, network: &str) -> Result<HostName> {
         let missing = || LabError::Invalid { what: format!("{network} has no root") };
         self.topology(network)?.root.ok_or_else(missing)?.parse()
@@ -236,7 +236,7 @@ impl Lab {
     /// The star-centers of a network, by pool name.
     ///
     /// # Errors
-    /// When no replica answers, or a host name is invalid.
+    /// When no controller answers, or a host name is invalid.
     pub fn star_centers(&self, network: &str) -> Result<BTreeMap<String, HostName>> {
         let stars = self.topology(network)?.stars.into_iter();
         stars
@@ -268,7 +268,7 @@ impl Lab {
     /// returned.
     ///
     /// # Errors
-    /// When no replica answers.
+    /// When no controller answers.
     pub fn reactions_in_pools(&self) -> Result<Reactions> {
         let mut reactions = Reactions::default();
         for line in self.ctl("events -o json")?.lines() {

@@ -1,4 +1,4 @@
-//! A controller replica: a real `asterismd` in a namespace of its own on the management network.
+//! A controller: a real `asterismd` in a namespace of its own on the management network.
 //!
 //! Its directory holds data, configuration, certificate and log, and survives a restart.
 
@@ -26,13 +26,13 @@ use crate::{
     worker::Worker,
 };
 
-/// Time for a replica to transfer leadership and exit.
+/// Time for a controller to transfer leadership and exit.
 const STOP_DEADLINE: Duration = Duration::from_secs(15);
 
 /// Name of the data subdirectory.
 const DATA: &str = "data";
 
-/// State of a replica's process.
+/// State of a controller's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ControllerState {
     Running,
@@ -40,7 +40,7 @@ pub enum ControllerState {
     Stopped,
 }
 
-/// The replicas' settings for connections to hosts and pools.
+/// The controllers' settings for connections to hosts and pools.
 #[derive(Debug)]
 pub struct HostSessions {
     /// TLS client identity; `None` for plain TCP.
@@ -70,7 +70,7 @@ impl HostSessions {
     }
 }
 
-/// One replica.
+/// One controller.
 #[derive(Debug)]
 pub struct Controller {
     node: u8,
@@ -118,7 +118,7 @@ impl Controller {
         })
     }
 
-    /// Replica number, 1 and up; its name in the laboratory is `c<node>`.
+    /// Controller number, 1 and up; its name in the laboratory is `c<node>`.
     pub fn node(&self) -> u8 {
         self.node
     }
@@ -136,7 +136,7 @@ impl Controller {
         format!("{}={}", self.node, self.endpoint())
     }
 
-    /// Runs `asterismd recover` on a stopped replica's data and returns the output.
+    /// Runs `asterismd recover` on a stopped controller's data and returns the output.
     ///
     /// # Errors
     /// When it runs, or there is nothing to recover.
@@ -151,12 +151,12 @@ impl Controller {
         Ok(tool.succeed(format!("recovering c{}", self.node))?.stderr)
     }
 
-    /// The replica's working directory, which holds its files.
+    /// The controller's working directory, which holds its files.
     pub fn dir(&self) -> &Path {
         &self.dir
     }
 
-    /// The replica's certificate file (PEM).
+    /// The controller's certificate file (PEM).
     pub fn certificate(&self) -> &Path {
         &self.certificate
     }
@@ -189,7 +189,7 @@ impl Controller {
         self.program = Some(program);
     }
 
-    /// Replaces the certificate and key. The replica reloads them by itself.
+    /// Replaces the certificate and key. The controller reloads them by itself.
     ///
     /// # Errors
     /// When they cannot be created or written.

@@ -50,8 +50,8 @@ mod xapi;
 pub use address::{HostName, INTRUDER, OPERATOR, controller as controller_address, mac_of};
 pub use announcement::Announcement;
 pub use answers::{
-    ClusterStatus, Fence, Holder, HostStatus, LinkStatus, NetworkStatus, Reactions, ReplicaState,
-    ReplicaStatus, StarStatus, TopologyStatus,
+    ClusterStatus, ControllerProgress, ControllerStatus, Fence, Holder, HostStatus, LinkStatus,
+    NetworkStatus, Reactions, StarStatus, TopologyStatus,
 };
 pub use binaries::find as find_program;
 pub use broadcast_probe::{BROADCAST_PORT, BroadcastProbe, Received};

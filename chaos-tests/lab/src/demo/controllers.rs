@@ -23,11 +23,11 @@ pub(super) fn kill_leader(testbed: &mut Testbed) -> Result<StepResult> {
     testbed.lab.wait_for_new_epoch(&fences, TIMEOUT)?;
     let step = check_untouched(testbed, &before)?;
     testbed.lab.controller_mut(leader)?.start()?;
-    testbed.lab.wait_for_all_replicas(TIMEOUT)?;
+    testbed.lab.wait_for_all_controllers(TIMEOUT)?;
     Ok(step.took("writes accepted", writable, Some(WRITES_WITHIN)).note(format!("the leader was c{leader}")))
 }
 
-/// Kills all replicas, lets the networks run without them, and restarts them.
+/// Kills all controllers, lets the networks run without them, and restarts them.
 pub(super) fn kill_all(testbed: &mut Testbed) -> Result<StepResult> {
     let fences = testbed.lab.fences()?;
     let before = testbed.before()?;
@@ -38,7 +38,7 @@ pub(super) fn kill_all(testbed: &mut Testbed) -> Result<StepResult> {
     testbed.lab.wait_for_leader(TIMEOUT)?;
     let led = start.elapsed();
     testbed.lab.wait_for_new_epoch(&fences, TIMEOUT)?;
-    testbed.lab.wait_for_all_replicas(TIMEOUT)?;
+    testbed.lab.wait_for_all_controllers(TIMEOUT)?;
     Ok(check_untouched(testbed, &before)?.took("leader elected", led, None))
 }
 
@@ -52,7 +52,7 @@ pub(super) fn pause_leader(testbed: &mut Testbed) -> Result<StepResult> {
     testbed.lab.wait_for_new_epoch(&fences, TIMEOUT)?;
     let claimed = testbed.lab.fences()?;
     testbed.lab.controller_mut(old)?.resume()?;
-    testbed.lab.wait_for_all_replicas(TIMEOUT)?;
+    testbed.lab.wait_for_all_controllers(TIMEOUT)?;
     let step = check_untouched(testbed, &before)?;
     let after = testbed.lab.fences()?;
     let backward =

@@ -24,7 +24,7 @@ pub(super) fn cut_off(testbed: &mut Testbed) -> Result<StepResult> {
     let returned = testbed.before()?;
     lab.restore_links(Links::ALL)?;
     let healed = testbed.wait_until_calm(&returned)?;
-    lab.wait_for_all_replicas(TIMEOUT)?;
+    lab.wait_for_all_controllers(TIMEOUT)?;
     lab.wait_until_steered(BLUE)?;
     let moved = lab.reactions_in_pools()?.centers.split_off(reactions.centers.len());
     let step = StepResult::new(&testbed.probes_of(&before, |flow| lab.pool_of(flow).is_some()))

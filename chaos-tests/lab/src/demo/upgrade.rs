@@ -1,7 +1,7 @@
 //! The upgrade test: upgrades from an older version, rolls back and upgrades again, under constant probing.
 //!
-//! Both versions are real builds. Their replicas must have the same state after each entry, each version must
-//! be able to lead the other, and hosts must be unaffected.
+//! Both versions are real builds. Their controllers must have the same state after each entry, each version
+//! must be able to lead the other, and hosts must be unaffected.
 
 use std::{
     cell::OnceCell,
@@ -27,7 +27,7 @@ use super::{
     testbed::{BLUE, GREEN, TICK, TIMEOUT, announce, check_untouched, start_testbed},
 };
 
-/// The replica on whose data the older version is started after finalization.
+/// The controller on whose data the older version is started after finalization.
 const LEFT_BEHIND: u8 = 3;
 /// The network with shared tunnels.
 const SHARED: &str = "teal";
@@ -148,8 +148,8 @@ fn write(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-/// Restarts the replicas one by one with `program`. In each mix of versions, both versions lead once and
-/// accept a write, and all replicas must reach the same state.
+/// Restarts the controllers one by one with `program`. In each mix of versions, both versions lead once and
+/// accept a write, and all controllers must reach the same state.
 fn roll(testbed: &mut Testbed, program: &Path, is_finalizing_refused: bool) -> Result<StepResult> {
     let before = testbed.before()?;
     let start = Instant::now();
@@ -161,11 +161,11 @@ fn roll(testbed: &mut Testbed, program: &Path, is_finalizing_refused: bool) -> R
         controller.start()?;
         // Its stored state is current already. Only a new entry shows that it follows the leader again.
         write(&testbed.lab)?;
-        testbed.lab.wait_for_all_replicas(TIMEOUT)?;
+        testbed.lab.wait_for_all_controllers(TIMEOUT)?;
         for leader in [node, node % 3 + 1] {
             testbed.lab.asterctl_ok(&["leader", "transfer", &leader.to_string()])?;
             write(&testbed.lab)?;
-            testbed.lab.wait_for_all_replicas(TIMEOUT)?;
+            testbed.lab.wait_for_all_controllers(TIMEOUT)?;
         }
         if node < 3 && is_finalizing_refused {
             let answer = testbed.lab.asterctl(&["upgrade", "finalize"])?;
@@ -196,7 +196,7 @@ fn finalize(testbed: &mut Testbed) -> Result<StepResult> {
     let preview = testbed.lab.asterctl(&["upgrade", "finalize", "--dry-run"])?.stderr;
     let output = testbed.lab.asterctl_ok(&["upgrade", "finalize"])?;
     testbed.lab.asterctl_ok(&["secrets", "rotate"])?;
-    testbed.lab.wait_for_all_replicas(TIMEOUT)?;
+    testbed.lab.wait_for_all_controllers(TIMEOUT)?;
     testbed.lab.wait_until_unwritten(TIMEOUT)?;
     testbed.wait_until_calm(&before)?;
     // Hosts are kept out of their networks, the firewall begins to fail closed, and guests' tags pass.
@@ -231,6 +231,6 @@ fn start_left_behind(testbed: &mut Testbed, older: &Path, newer: &Path) -> Resul
     let last = log.lines().last().context("no output")?.to_owned();
     controller.install(newer.to_owned());
     controller.start()?;
-    testbed.lab.wait_for_all_replicas(TIMEOUT)?;
+    testbed.lab.wait_for_all_controllers(TIMEOUT)?;
     check_untouched(testbed, &before).map(|step| step.note(format!("last output: {last}")))
 }

@@ -186,8 +186,8 @@ impl Contender for Asterism {
     }
 
     fn leader(&self, lab: &Lab) -> Result<(u8, u64)> {
-        let replicas = lab.cluster_status()?.replicas;
-        let seen = replicas.iter().map(|it| it.status.as_ref().and_then(|it| Some((it.leader?, it.term))));
+        let controllers = lab.cluster_status()?.replicas;
+        let seen = controllers.iter().map(|it| it.status.as_ref().and_then(|it| Some((it.leader?, it.term))));
         let seen: Vec<_> = seen.collect();
         seen[0].filter(|_| seen == [seen[0]; 3]).with_context(|| format!("leaders and terms: {seen:?}"))
     }

@@ -16,7 +16,7 @@ fn exclusive_a_restart_of_all_controllers_loses_no_packet_and_writes_no_row() {
         let mut lab = stage::replicated_cluster(2, 2)?;
         stage::create_with_vms(&mut lab, NETWORK)?;
         let probe = stage::probe(&lab)?;
-        let revision = lab.wait_for_all_replicas(PATIENCE)?;
+        let revision = lab.wait_for_all_controllers(PATIENCE)?;
         let before = Before::look(&lab)?;
         let killed = probe.mark();
         lab.controllers_mut().try_for_each(Controller::kill)?;
@@ -29,7 +29,7 @@ fn exclusive_a_restart_of_all_controllers_loses_no_packet_and_writes_no_row() {
             (found.code() == 0).then_some(()).ok_or(found.stdout)
         })?;
         lab.wait_for_new_epoch(&before.fences, PATIENCE)?;
-        assert_eq!(lab.wait_for_all_replicas(PATIENCE)?, revision, "the revision is unchanged");
+        assert_eq!(lab.wait_for_all_controllers(PATIENCE)?, revision, "the revision is unchanged");
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
         before.assert_undisturbed(&lab, &probe, killed)
     });
@@ -81,7 +81,7 @@ fn a_controller_without_its_files_is_named_before_it_leads_and_does_not_stay_lea
         })?;
         wait_for_text(&lab, "doctor", "controller 3: as leader")?;
         restart_with(&mut lab, &complete)?;
-        lab.wait_for_all_replicas(PATIENCE)?;
+        lab.wait_for_all_controllers(PATIENCE)?;
         wait_for_output(&lab, "check hosts pools", 0, "").map(drop)
     });
 }

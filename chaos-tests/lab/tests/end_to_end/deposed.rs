@@ -128,5 +128,5 @@ fn assert_follows(lab: &Lab, old: u8) -> Result<()> {
         Some("follower") => Ok(()),
         role => Err(format!("{role:?}")),
     })?;
-    lab.wait_for_all_replicas(PATIENCE).map(drop)
+    lab.wait_for_all_controllers(PATIENCE).map(drop)
 }

@@ -44,7 +44,7 @@ fn exclusive_membership_changes_and_a_restore_lose_no_packet_and_write_no_row() 
         for node in voters(&lab)? {
             lab.controller_mut(node)?.stop()?;
             lab.controller_mut(node)?.start()?;
-            lab.wait_for_all_replicas(PATIENCE)?;
+            lab.wait_for_all_controllers(PATIENCE)?;
         }
 
         let file = lab.dir().join("kept.snapshot").display().to_string();
@@ -73,7 +73,7 @@ fn a_survivor_of_three_is_recovered_and_the_old_leader_that_wakes_up_leaves_the_
         let old = lab.wait_for_leader(PATIENCE)?;
         let others: Vec<u8> = (1..=3).filter(|node| *node != old).collect();
         let (survivor, lost) = (others[0], others[1]);
-        lab.wait_for_all_replicas(PATIENCE)?;
+        lab.wait_for_all_controllers(PATIENCE)?;
         let before = Before::look(&lab)?;
         lab.controller_mut(old)?.pause()?;
         lab.controller_mut(lost)?.kill()?;
@@ -125,8 +125,8 @@ fn member(lab: &mut Lab, node: u8) -> Result<String> {
 }
 
 fn voters(lab: &Lab) -> Result<Vec<u8>> {
-    let replicas = lab.cluster_status()?.replicas;
-    Ok(replicas.into_iter().filter_map(|replica| u8::try_from(replica.node).ok()).collect())
+    let controllers = lab.cluster_status()?.replicas;
+    Ok(controllers.into_iter().filter_map(|controller| u8::try_from(controller.node).ok()).collect())
 }
 
 /// Waits until every host has been claimed by a leader of a later timeline than the first.

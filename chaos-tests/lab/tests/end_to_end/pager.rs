@@ -163,7 +163,7 @@ fn replace_controller(lab: &mut Lab) -> Result<()> {
     wait::pause(NOTICE);
     lab.controller_mut(4)?.start()?;
     wait::until("controller 4 has replaced controller 1", PATIENCE, || {
-        let nodes = Vec::from_iter(lab.cluster_status()?.replicas.iter().map(|replica| replica.node));
+        let nodes = Vec::from_iter(lab.cluster_status()?.replicas.iter().map(|controller| controller.node));
         if nodes == [2, 3, 4] { Ok(()) } else { Err(format!("{nodes:?}")) }
     })
 }

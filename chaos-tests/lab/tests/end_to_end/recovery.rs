@@ -15,7 +15,7 @@ fn each_recovery_procedure_leads_to_a_working_cluster_without_an_outage() {
         stage::create_with_vms(&mut lab, "blue")?;
         let probe = stage::probe(&lab)?;
         let began = probe.mark();
-        for procedure in [replica_lost_data, newer_backup, newer_copy, two_histories, all_nodes_lost] {
+        for procedure in [controller_lost_data, newer_backup, newer_copy, two_histories, all_nodes_lost] {
             procedure(&mut lab)?;
             wait_for_output(&lab, "check quorum-critical digest lost-changes hosts networks", 0, "")?;
             probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
@@ -25,7 +25,7 @@ fn each_recovery_procedure_leads_to_a_working_cluster_without_an_outage() {
     });
 }
 
-fn replica_lost_data(lab: &mut Lab) -> Result<()> {
+fn controller_lost_data(lab: &mut Lab) -> Result<()> {
     copy_disks(lab, &[3], "data", "saved")?;
     copy_disks(lab, &[3], "saved", "data")?;
     wait_for_output(lab, "events", 0, "controller 3 is a voter").map(drop)
@@ -64,7 +64,7 @@ fn newer_copy(lab: &mut Lab) -> Result<()> {
 fn two_histories(lab: &mut Lab) -> Result<()> {
     copy_disks(lab, &[1, 4, 5], "data", "saved")?;
     lab.ctl("pool add lost --wait committed")?;
-    lab.wait_for_all_replicas(PATIENCE)?;
+    lab.wait_for_all_controllers(PATIENCE)?;
     stop(lab, &[1, 4, 5])?;
     [4, 5].into_iter().try_for_each(|node| copy(lab, node, "saved", "data"))?;
     start(lab, &[4, 5])?;
@@ -102,7 +102,7 @@ fn wait_for_loss(lab: &Lab) -> Result<()> {
 
 fn create(lab: &Lab, network: &str) -> Result<()> {
     lab.create_network(network, &[1], &["--wait", "verified"])?;
-    lab.wait_for_all_replicas(PATIENCE).map(drop)
+    lab.wait_for_all_controllers(PATIENCE).map(drop)
 }
 
 fn start(lab: &mut Lab, nodes: &[u8]) -> Result<()> {
@@ -119,12 +119,12 @@ pub(super) fn copy_disks(lab: &mut Lab, nodes: &[u8], from: &str, to: &str) -> R
     nodes.iter().try_for_each(|node| copy(lab, *node, from, to))?;
     start(lab, nodes)?;
     wait::until("all controllers answer", PATIENCE, || {
-        let replicas = lab.cluster_status()?.replicas;
-        replicas
+        let controllers = lab.cluster_status()?.replicas;
+        controllers
             .iter()
-            .all(|replica| replica.status.is_some())
+            .all(|controller| controller.status.is_some())
             .then_some(())
-            .ok_or_else(|| format!("{replicas:?}"))
+            .ok_or_else(|| format!("{controllers:?}"))
     })
 }
 

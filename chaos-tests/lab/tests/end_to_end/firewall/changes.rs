@@ -64,7 +64,7 @@ fn a_deposed_leader_cannot_bring_back_a_removed_rule() {
 
         guarded.lab.release_writes(old)?;
         guarded.lab.controller_mut(old)?.resume()?;
-        guarded.lab.wait_for_all_replicas(PATIENCE)?;
+        guarded.lab.wait_for_all_controllers(PATIENCE)?;
         guarded.check()?;
         guarded.assert_no_flow_written(guarded.since)
     });

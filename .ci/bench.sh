@@ -225,20 +225,20 @@ measure_xcp_ng() {
 }
 
 run_scenarios() {
-    local file section files=()
-    for file in chaos-tests/lab/scenarios/*.txt; do
-        case ${file##*/} in
-            drain.txt | detour.txt | move-* | few-hosts.txt | resilience.txt | mesh.txt) section=moves ;;
-            hosts-32.txt) if [ "$(nproc)" -gt 2 ]; then section=scale; else continue; fi ;;
+    find_programs || return
+    local name section names=()
+    for name in $("$ASTERISM_BIN_DIR/asterism-lab" scenario --list); do
+        case $name in
+            drain | detour | move-* | few-hosts | resilience | mesh) section=moves ;;
+            hosts-32) if [ "$(nproc)" -gt 2 ]; then section=scale; else continue; fi ;;
             hosts-* | networks-*) section=scale ;;
-            center-dies.txt | root-dies.txt) section=failover ;;
-            xcp-ng.txt) section=xcp-ng ;;
+            center-dies | root-dies) section=failover ;;
+            xcp-ng) section=xcp-ng ;;
             *) section=failures ;;
         esac
-        [ $section != "$1" ] || files+=("$file")
+        [ $section != "$1" ] || names+=("$name")
     done
-    find_programs &&
-        "$ASTERISM_BIN_DIR/asterism-lab" scenario "${files[@]}" --runs "${ROUNDS:-10}" --long --out "$out/$1"
+    "$ASTERISM_BIN_DIR/asterism-lab" scenario "${names[@]}" --runs "${ROUNDS:-10}" --long --out "$out/$1"
 }
 
 main "$@"

@@ -11,6 +11,7 @@ use crate::{
         id::{NetworkId, RowUuid, XapiUuid},
         name::Name,
         shared::Shared,
+        short_ids::bridge_name,
         text_map::TextMap,
     },
     state::networks::{
@@ -210,7 +211,7 @@ pub struct ObservedBridge {
 impl ObservedBridge {
     /// The network or trunk whose main bridge this is. A pool may choose the name; our own must fit.
     pub fn main_of(&self) -> Option<NetworkId> {
-        self.network.filter(|id| self.owner != BridgeOwner::Ours || self.name == crate::bridge_name(*id))
+        self.network.filter(|id| self.owner != BridgeOwner::Ours || self.name == bridge_name(*id))
     }
 }
 

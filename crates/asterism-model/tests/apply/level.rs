@@ -10,7 +10,7 @@ use asterism_testkit::model::{World, script, state, state_at};
 
 /// The operations that 0.4.0 knows. Never a new one: a new one gets a gate in `FEATURES`.
 const OF_THE_FLOOR: &str = "InitCluster OpenSession ClaimEpoch AddPool AddXapiPool ChangeXapiAccess
-    RemovePool RecordInventory RecordPoolReport AddHost UpdateHost EnableHost DisableHost RemoveHost
+    RemovePool RecordInventory RecordPoolReport AddHost UpdateHost UndrainHost DrainHost RemoveHost
     ForgetHost RecordUplinks RecordProtectedPorts LimitBfd RecordSickness SetBfdMultiplier RecordGuard
     TurnTunnelKeys ReportDivergence CorrectClock ChangeSettings SetBfdSecret RaiseLevel ResealSecrets
     CreateNetwork UpdateNetwork DeleteNetwork RestoreNetwork RenameNetwork RenameHost RenamePool

@@ -5,8 +5,8 @@
 //! | the id of an alarm, stored as its *key* | `unreachable:host/p1/a` | `unreachable:host/#3` |
 //! | a text | `pool p1 is unreachable` | `pool {pool 1 p1} is unreachable` |
 //!
-//! A reference in a text has the name of that time, which is used once its object is removed. `apply` converts
-//! the alarms of an older level, so a change of this form needs a feature level.
+//! A reference in a text has the name of that time, which is used once its object is removed. `apply`
+//! converts the alarms of an older level, so a change of this form needs a feature level.
 
 use std::fmt::{self, Write as _};
 

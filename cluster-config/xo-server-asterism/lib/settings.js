@@ -31,7 +31,7 @@ const SCHEMA = {
       default: "/etc/xo-server/asterism",
     },
     hookCreation: {
-      description: "Create the private networks of the form New network through Asterism",
+      description: "Create the private networks of the forms and of the REST API through Asterism",
       type: "boolean",
       default: true,
     },
@@ -48,7 +48,7 @@ const SCHEMA = {
       default: 120,
     },
     alarmSeconds: {
-      description: "How often alarms are read",
+      description: "How often alarms are read, and networks' traffic rules are checked on the hosts",
       type: "integer",
       minimum: 1,
       maximum: 3600,

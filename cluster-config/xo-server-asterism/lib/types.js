@@ -10,20 +10,30 @@
  * @typedef {{name: string, type: string, objectId?: string}} TaskProperties
  * @typedef {{status(code: number): unknown}} RestResponse
  *
+ * @typedef {object} RestCall
+ * @property {{params: any, query: any, body?: any}} req
+ * @property {RestResponse} res
+ * @property {(work: (task: unknown) => unknown, options: object) => Promise<unknown>} createAction
+ *
  * @typedef {object} Route
  * @property {string} method
  * @property {string} endpoint
- * @property {(call: {req: {params: any, query: any, body?: any}, res: RestResponse}) => Promise<unknown>} callback
+ * @property {Fields} [body]
+ * @property {(call: RestCall) => Promise<unknown>} callback
  *
  * @typedef {object} Connection XO's connection to one pool.
  * @property {boolean} [readOnly]
+ * @property {{uuid: string}} pool
+ * @property {(method: string, ...params: any[]) => Promise<any>} call
+ * @property {(...params: any[]) => Promise<any>} callAsync
  * @property {(id: any) => {uuid: string, other_config: Record<string, string>}} getObject
  * @property {(id: any, ...rest: unknown[]) => Promise<unknown>} deleteNetwork
  *
  * @typedef {object} Xo
+ * @property {{getOptional(path: string): unknown}} config
  * @property {Record<string, Method>} apiMethods
  * @property {(name: string, method: Method) => () => void} addApiMethod
- * @property {(routes: Route[], base: string) => () => void} [registerRestRoutes]
+ * @property {(routes: Route[], base?: string) => () => void} [registerRestRoutes]
  * @property {() => Record<string, XoObject>} getObjects
  * @property {() => Record<string, Connection>} getAllXapis
  * @property {(object: XoObject) => Connection} getXapi
@@ -49,6 +59,8 @@
  * @property {number} id
  * @property {Record<string, {xapi_uuid?: string}>} pools
  * @property {string | null} [preferred_pool]
+ * @property {{mode: string} | null} [firewall]
+ * @property {object | null} [subnet]
  * @property {{hosts_programmed: number} | null} [status]
  * @property {{host: string, why: string}[]} [left_out]
  * @property {{pool: string, name: string}[]} [vms]
@@ -65,7 +77,7 @@
  * @property {string[]} [refusedRoutes] Each with XO's reason.
  *
  * @typedef {object} Hook
- * @property {() => string | undefined} install Can be repeated. Returns why it is impossible in this version of XO.
+ * @property {() => string[]} install Can be repeated. Returns what it does not cover in this version of XO.
  * @property {() => void} remove
  */
 

@@ -6,14 +6,15 @@ const { Client } = require("./client.js");
 const { FORM_METHOD } = require("./creation-hook.js");
 const { expiryWarning, readCredentials } = require("./credentials.js");
 const { textOf } = require("./failure.js");
-const { labelOf, poolOf } = require("./objects.js");
+const { PRIVATE_KEY, labelOf, poolOf } = require("./objects.js");
+const { possibleCopies } = require("./stored-rules.js");
 
 /** @import {Context, Status} from "./types.js" */
 /** @typedef {{problem?: string, note?: string}} Finding */
 
 /** @param {Context} context @param {string[]} ownProblems Those of the hooks and the traffic rules. */
 async function check(context, ownProblems) {
-  const checks = [orchestra, certificate, replicas, role, health, pools].map((it) => it(context));
+  const checks = [orchestra, certificate, replicas, role, health, pools, islands, copies].map((it) => it(context));
   const findings = await gather(checks);
   return {
     problems: [...new Set([...ownProblems, ...findings.flatMap((it) => it.problem ?? [])])],
@@ -30,8 +31,9 @@ async function gather(checks) {
 async function orchestra({ xo, settings, refusedRoutes = [] }) {
   const findings = [];
   if (settings.hookCreation && !xo.apiMethods?.[FORM_METHOD]) {
-    findings.push({ problem: "hookCreation: the form needs the plugin sdn-controller; load it, or turn this off" });
+    findings.push({ problem: "hookCreation: the forms need the plugin sdn-controller; load it" });
   }
+  if (!settings.hookCreation) findings.push({ note: "hookCreation is off: the forms reach sdn-controller" });
   if (!xo.registerRestRoutes) findings.push({ note: "this version of XO has no REST routes for plugins" });
   for (const route of refusedRoutes) findings.push({ note: `this version of XO refuses the REST route ${route}` });
   return findings;
@@ -91,6 +93,22 @@ async function pool(client, about, name) {
     return { blocking: { problem: line }, warning: { note: line } }[severity] ?? {};
   });
   return [{ note: `${about} is Asterism's pool ${name}` }, ...findings];
+}
+
+/** @param {Context} context */
+async function islands({ xo, client }) {
+  const known = await client.pools();
+  const networks = Object.values(xo.getObjects()).filter((it) => it.type === "network" && it.other_config[PRIVATE_KEY]);
+  return networks.flatMap((it) => {
+    const pool = poolOf(known, it.$pool)?.name;
+    const note = `network ${labelOf(it)} in pool ${pool} is sdn-controller's. If it connects no hosts, create it anew`;
+    return pool ? { note } : [];
+  });
+}
+
+/** The certain ones are among the plugin's own problems. @param {Context} context */
+async function copies({ xo }) {
+  return possibleCopies(xo.getObjects()).flatMap((it) => (it.isCertain ? [] : { note: it.text }));
 }
 
 module.exports = { check };

@@ -2,38 +2,21 @@
 // while Asterism recreates them.
 "use strict";
 
+const { connectionHook } = require("./connection-hook.js");
 const { deleteNetwork, readInventory } = require("./deletion.js");
 const { NETWORK_KEY, objectOf, ownerOf } = require("./objects.js");
 const { raiseWarnings } = require("./tasks.js");
 
-/** @import {Connection, Context, Hook} from "./types.js" */
+/** @import {Connection, Context} from "./types.js" */
 
-/** @param {Context} context @returns {Hook} */
+/** @param {Context} context */
 function deletionHook(context) {
-  const { xo } = context;
-  /** @type {WeakMap<Connection, () => void>} */
-  const undo = new WeakMap();
-  return {
-    install() {
-      if (typeof xo.getAllXapis !== "function") return unsupported("has no getAllXapis");
-      for (const connection of Object.values(xo.getAllXapis()).filter((it) => !undo.has(it))) {
-        const original = connection.deleteNetwork;
-        if (typeof original !== "function") return unsupported("has no deleteNetwork");
-        const isInherited = !Object.hasOwn(connection, "deleteNetwork");
-        if (!Reflect.set(connection, "deleteNetwork", serve.bind(undefined, context, connection, original))) {
-          return unsupported("lets no plugin change deleteNetwork");
-        }
-        undo.set(connection, () => {
-          if (isInherited) Reflect.deleteProperty(connection, "deleteNetwork");
-          else connection.deleteNetwork = original;
-        });
-      }
-      return undefined;
-    },
-    remove() {
-      for (const connection of Object.values(xo.getAllXapis?.() ?? {})) undo.get(connection)?.();
-    },
-  };
+  return connectionHook(
+    context.xo,
+    "deleteNetwork",
+    (connection, original) => serve.bind(undefined, context, connection, original),
+    (lack) => `hookDeletion: this version of XO ${lack}; delete Asterism's networks only with asterism.deleteNetwork`,
+  );
 }
 
 /**
@@ -45,17 +28,12 @@ function deletionHook(context) {
  */
 async function serve(context, connection, original, id, ...rest) {
   const record = connection.getObject(id);
-  if (!(NETWORK_KEY in record.other_config)) return original.call(connection, id, ...rest);
+  if (!(NETWORK_KEY in record.other_config)) return original(id, ...rest);
   const object = objectOf(context.xo.getObjects(), "id", "network", record.uuid);
   const name = ownerOf(object, await readInventory(context.client))?.network.name;
-  if (name === undefined) return original.call(connection, id, ...rest);
+  if (name === undefined) return original(id, ...rest);
   const { warnings } = await deleteNetwork(context, { name, poolId: object.$pool });
   return raiseWarnings(context.xo, { name, ids: [object.$pool], warnings });
-}
-
-/** @param {string} why */
-function unsupported(why) {
-  return `hookDeletion: this version of XO ${why}; turn the option off, and use asterism.deleteNetwork`;
 }
 
 module.exports = { deletionHook };

@@ -1,5 +1,8 @@
 "use strict";
 
+/** XO's routes choose their status by its own error codes. It answers 422 where Asterism answers 400. */
+const CODES = new Map([[400, 10], [403, 5], [404, 1], [409, 25], [503, 28]]);
+
 /** An error for XO's users. XO shows and logs all properties of an error, so this one has no cause. */
 class Failure extends Error {
   /**
@@ -10,6 +13,7 @@ class Failure extends Error {
   constructor(status, detail, reason) {
     super(`Asterism: ${detail}`);
     this.status = status;
+    this.code = CODES.get(status);
     this.detail = detail;
     this.reason = reason;
   }

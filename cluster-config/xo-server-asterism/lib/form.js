@@ -1,4 +1,4 @@
-// Translates the fields of XO's form into the configuration of a network.
+// Translates the fields of XO's forms into the configuration of a network.
 "use strict";
 
 const { invalid } = require("./failure.js");
@@ -16,7 +16,7 @@ const { labelOf, objectOf, poolOf } = require("./objects.js");
  * @property {boolean} [encrypted]
  * @property {number} [mtu]
  * @property {string} [preferredCenterId]
- * @property {string} [tunnels] XO's own form lacks it, so the cluster's default applies there.
+ * @property {string} [tunnels] XO's forms lack it, so the cluster's default applies there.
  */
 
 /** @type {Fields} */
@@ -79,6 +79,8 @@ function configurationOf(form, objects, pools) {
 /** @param {Form} form @param {Record<string, XoObject>} objects @param {Pool[]} pools */
 function membersOf({ poolIds, pifIds }, objects, pools) {
   if (poolIds.length === 0) throw invalid("poolIds", "it is empty; expected the uuid of at least one pool");
+  const repeated = poolIds.find((id, index) => poolIds.indexOf(id) !== index);
+  if (repeated) throw invalid("poolIds", `it has \`${repeated}\` twice; expected each pool once`);
   const pifs = pifIds.map((id) => objectOf(objects, "pifIds", "PIF", id));
   const members = poolIds.map((id) => {
     const label = labelOf(objectOf(objects, "poolIds", "pool", id));

@@ -7,6 +7,8 @@ const { Failure, invalid } = require("./failure.js");
 
 /** Marks Asterism's networks in `other_config`. Its value is CLUSTER/ID. */
 const NETWORK_KEY = "asterism-network";
+/** Marks the private networks of sdn-controller. */
+const PRIVATE_KEY = "xo:sdn-controller:private-network-uuid";
 
 /** @param {Record<string, XoObject>} objects @param {string} field @param {string} type @param {string} id */
 function objectOf(objects, field, type, id) {
@@ -53,4 +55,4 @@ function requireWritable(xo, poolIds) {
   }
 }
 
-module.exports = { NETWORK_KEY, idsOf, labelOf, objectOf, ownerOf, poolOf, requireWritable };
+module.exports = { NETWORK_KEY, PRIVATE_KEY, idsOf, labelOf, objectOf, ownerOf, poolOf, requireWritable };

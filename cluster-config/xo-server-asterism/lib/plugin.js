@@ -6,12 +6,15 @@ const { alarmWatcher } = require("./alarms.js");
 const { methodOf, operationsOf, routeOf } = require("./api.js");
 const { check } = require("./check.js");
 const { Client } = require("./client.js");
-const { creationHook } = require("./creation-hook.js");
+const { creationGuards } = require("./creation-guard.js");
+const { creationHooks } = require("./creation-hook.js");
 const { readCredentials } = require("./credentials.js");
 const { deletionHook } = require("./deletion-hook.js");
 const { Failure, textOf } = require("./failure.js");
+const { RouteTap } = require("./route-tap.js");
 const { RuleKeeper } = require("./rules.js");
 const { checkSettings } = require("./settings.js");
+const { possibleCopies } = require("./stored-rules.js");
 const { raise } = require("./tasks.js");
 
 /** @import {Context, Xo} from "./types.js" */
@@ -22,6 +25,7 @@ const RULES_MS = 2_000;
 
 class Plugin {
   #xo;
+  #tap;
   /** @type {Context | undefined} */
   #configured;
   /** @type {(() => void)[]} */
@@ -32,6 +36,8 @@ class Plugin {
   /** @param {Xo} xo */
   constructor(xo) {
     this.#xo = xo;
+    // XO makes each plugin's instance at its start, and loads sdn-controller only after it has read its settings.
+    this.#tap = new RouteTap(xo);
   }
 
   get #context() {
@@ -96,14 +102,23 @@ class Plugin {
     }
   }
 
-  /** Returns a function that installs the hooks again, and lists their problems. @param {Context} context */
+  /**
+   * Returns a function that installs the hooks again, and lists their problems. These don't keep the plugin from
+   * loading: nothing would then refuse the requests that a hook misses.
+   * @param {Context} context
+   */
   #hook(context) {
     const { hookCreation, hookDeletion } = context.settings;
-    const hooks = [hookCreation ? creationHook(context) : [], hookDeletion ? deletionHook(context) : []].flat();
+    const hooks = [
+      ...(hookCreation ? [...creationHooks(context, this.#tap), ...creationGuards(context)] : []),
+      ...(hookDeletion ? [deletionHook(context)] : []),
+    ];
     this.#undo.push(...hooks.map((hook) => hook.remove));
-    const install = () => hooks.flatMap((hook) => hook.install() ?? []);
-    const problems = install();
-    if (problems.length > 0) throw new Failure(500, problems.join("\n"));
+    const install = () => hooks.flatMap((hook) => hook.install());
+    install();
+    // Loading sdn-controller through REST causes none of XO's events.
+    this.#tap.on("registered", install);
+    this.#undo.push(() => this.#tap.off("registered", install));
     for (const event of HOOK_EVENTS) {
       this.#xo.on(event, install);
       this.#undo.push(() => this.#xo.off(event, install));
@@ -117,8 +132,9 @@ class Plugin {
     this.#undo.push(() => stop.abort());
     // Unloading ends the requests of this client, but not those of users.
     const context = { xo, settings, client: new Client(settings, stop.signal) };
-    const rules = new RuleKeeper(context);
-    this.#problems = () => (stop.signal.aborted ? [] : [...installHooks(), ...rules.problems()]);
+    const rules = new RuleKeeper(context, stop.signal);
+    const copies = () => possibleCopies(xo.getObjects()).flatMap((it) => (it.isCertain ? it.text : []));
+    this.#problems = () => (stop.signal.aborted ? [] : [...installHooks(), ...rules.problems(), ...copies()]);
     repeat(() => rules.round(), RULES_MS, stop.signal);
     repeat(alarmWatcher(context, this.#problems, stop.signal), settings.alarmSeconds * 1000, stop.signal);
   }

@@ -4,13 +4,15 @@ const assert = require("node:assert/strict");
 const { test } = require("node:test");
 const fs = require("node:fs");
 const { PASSWORD } = require("./support/connection.js");
-const { OURS, loaded } = require("./support/fixture.js");
+const { CREATE_ROUTE, OURS, loaded } = require("./support/fixture.js");
 const { DIR, PKI, ctl, lab, networkNames, until } = require("./support/lab.js");
 
-test("the form creates a network over two pools with each of its fields", async (t) => {
+test("the form of XO 5 creates a network over two pools with each of its fields", async (t) => {
   const { find, submit, stock } = await loaded(t);
   const preferredCenterId = find("p2", "host", "h2").id;
-  await submit("blue", ["p1", "p2"], { description: "für VMs", encapsulation: "vxlan", mtu: 1400, preferredCenterId });
+  const fields = { description: "für VMs", encapsulation: "vxlan", mtu: 1400, preferredCenterId };
+  const ids = await submit("blue", ["p1", "p2"], fields);
+  assert.deepEqual(ids, ["p1", "p2"].map((pool) => find(pool, "network", "blue").id));
   assert.equal(find("p2", "network", "blue").name_description, "für VMs");
   const { encapsulation, mtu, preferred_pool, pools } = await ctl("network show blue");
   assert.deepEqual([encapsulation, mtu, preferred_pool], ["vxlan", 1400, "p2"]);
@@ -23,7 +25,19 @@ test("the form creates a network over two pools with each of its fields", async 
   await assert.rejects(submit("blue", ["p1"]), /name: network blue already exists/);
 });
 
-test("the routes create, list and delete a network", async (t) => {
+test("the form of XO 6 and its route create a network, or fail with the reason", async (t) => {
+  const { xo, find, form, post, stock, tasks } = await loaded(t);
+  assert.equal((await xo.rest("POST", CREATE_ROUTE, form("six", ["p2", "p1"]))).status, 202);
+  const { result } = await until(() => tasks(/^REST API: create private network/)[0]);
+  assert.deepEqual(result, { networkIds: ["p2", "p1"].map((pool) => find(pool, "network", "six").id) });
+  assert.deepEqual([stock.created, await networkNames()], [[], ["six"]]);
+
+  const answers = [await post("six", ["p1"]), await post("a b", ["p1"]), await post("mixed", ["p3", "p1"])];
+  assert.deepEqual(answers.map((it) => it.status), [409, 422, 422]);
+  assert.match(answers.map((it) => it.body.error).join(), /already exists.*such as `a-b`.*p3 is not one of/);
+});
+
+test("the own routes create, list and delete a network", async (t) => {
   const { xo, find, form } = await loaded(t);
   const path = "/plugins/asterism/networks";
   const { status, body } = await xo.rest("POST", path, form("red", ["p2", "p1"], { mtu: 0 }));
@@ -58,10 +72,20 @@ test("networks share tunnels on request and by the cluster's default, with an MT
 });
 
 test("sdn-controller keeps the pools that Asterism does not know", async (t) => {
-  const { stock, submit } = await loaded(t);
-  await submit("My network", ["p3"]);
+  const { find, stock, submit, post } = await loaded(t);
+  assert.deepEqual(await submit("My network", ["p3"]), [find("p3", "network", "My network").id]);
+  const answer = await post("By REST", ["p3"]);
+  assert.deepEqual(answer, { status: 201, body: { networkIds: [find("p3", "network", "By REST").id] } });
   await assert.rejects(submit("mixed", ["p1", "p3"]), /poolIds: pool p3 is not one of Asterism's \(p1, p2\)/);
-  assert.deepEqual([stock.created, await networkNames()], [["My network"], []]);
+  assert.deepEqual([stock.created, await networkNames()], [["My network", "By REST"], []]);
+});
+
+test("the test button names a network that sdn-controller has made in one of Asterism's pools", async (t) => {
+  const { xo, configure, submit } = await loaded(t, { hookCreation: false });
+  await submit("island", ["p1", "p3"]);
+  await configure();
+  const notes = (await xo.call("asterism.check")).notes.filter((/** @type {string} */ it) => it.includes("island"));
+  assert.match(notes.join("\n"), /^network island in pool p1 is sdn-controller's.*$/);
 });
 
 test("a refusal names the field, and creates nothing", async (t) => {
@@ -72,6 +96,7 @@ test("a refusal names the field, and creates nothing", async (t) => {
     [{ mtu: 1500 }, /mtu: 1500 is too large.*1458/],
     [{ encapsulation: "stt" }, /encapsulation: .*vxlan/],
     [{ description: "x".repeat(256) }, /description: .*255/],
+    [{ poolIds: form("", ["p1", "p1"]).poolIds }, /poolIds: it has .* twice/],
     [{ pifIds: [] }, /pifIds: it has 0 PIFs of pool p1/],
     [{ pifIds: ["eth0"] }, /pifIds: `eth0` is unknown/],
     [{ pifIds: form("", ["p1", "p2"]).pifIds }, /pifIds: .* is in another pool/],

@@ -39,7 +39,9 @@ test("creation, objects and deletion", async (t) => {
   const { xo, find, form } = await loaded(t);
   const { name, poolIds, pifIds } = form("recorded", ["p1", "p2"]);
   const ids = { name, poolIds, pifIds, preferredCenterId: find("p2", "host").id };
-  await replay(xo, "two pools, preferred center in the second, as the form of XO 5 sends it", ids);
+  // The answer was `true` before XO 6.11.
+  const { params } = recorded("two pools, preferred center in the second, as the form of XO 5 sends it").request;
+  await xo.call(CREATE, { ...params, ...ids });
   const network = find("p1", "network", name);
   for (const [ours, real] of [
     [network, recorded("a network by REST").response.body],

@@ -4,6 +4,7 @@
 const { once } = require("node:events");
 const https = require("node:https");
 const { json } = require("node:stream/consumers");
+const { callHostPlugin } = require("./host-plugin.js");
 const { socketOf } = require("./lab.js");
 
 const PASSWORD = "laboratory";
@@ -36,8 +37,21 @@ class Connection {
     this.#agent.destroy();
   }
 
-  /** @param {string} method @param {unknown[]} params */
+  get pool() {
+    return [...this.#records.values()].find((record) => record.type === "pool");
+  }
+
+  /** @param {string} method @param {any[]} params */
   call(method, ...params) {
+    if (method !== "host.call_plugin") return this.#send(method, [this.#session, ...params]);
+    // Simulated hosts have no plugins.
+    const [host, plugin, name, fields] = params;
+    if (plugin !== "sdncontroller.py") throw new Error("XENAPI_MISSING_PLUGIN");
+    return callHostPlugin(`${this.name}/${this.#records.get(host).name_label}`, name, fields);
+  }
+
+  /** @param {string} method @param {unknown[]} params */
+  callAsync(method, ...params) {
     return this.#send(method, [this.#session, ...params]);
   }
 
@@ -53,15 +67,18 @@ class Connection {
 
   /** @returns {any[]} */
   objects() {
-    const $pool = [...this.#records.values()].find((record) => record.type === "pool").uuid;
+    const $pool = this.pool.uuid;
     const idOf = (/** @type {string} */ reference) => this.#records.get(reference)?.uuid;
     return [...this.#records].map(([_xapiRef, record]) => {
       const { type, uuid: id, name_label, name_description, other_config, bridge, device } = record;
       const object = { type, id, $pool, _xapiRef };
-      if (type === "PIF") return { ...object, device, $network: idOf(record.network), $host: idOf(record.host) };
-      if (type === "VIF") return { ...object, $network: idOf(record.network), $VM: idOf(record.VM) };
+      const [$network, $host, $VM] = [record.network, record.host, record.VM].map(idOf);
+      if (type === "PIF") return { ...object, device, attached: record.currently_attached, $network, $host };
+      if (type === "VIF") return { ...object, $network, $VM };
+      if (type === "host") return { ...object, name_label, power_state: "Running" };
       if (type !== "network") return { ...object, name_label };
-      return { ...object, name_label, name_description, other_config, bridge, VIFs: record.VIFs.map(idOf) };
+      const [PIFs, VIFs] = [record.PIFs.map(idOf), record.VIFs.map(idOf)];
+      return { ...object, name_label, name_description, other_config, bridge, PIFs, VIFs };
     });
   }
 

@@ -1,4 +1,4 @@
-// Stands in for xo-server. recordings.test.js compares it with the real one.
+// Stands in for the xo-server of XO 6.12. recordings.test.js compares it with the real one.
 "use strict";
 
 const { EventEmitter } = require("node:events");
@@ -6,8 +6,16 @@ const { Connection } = require("./connection.js");
 
 /** @param {number} code @param {string} message */
 const refusal = (code, message) => Object.assign(new Error(message), { code });
+/** The status of a REST answer for each of XO's error codes. @type {Record<number, number>} */
+const STATUSES = { 1: 404, 2: 403, 5: 403, 10: 422, 16: 409, 25: 409, 28: 503 };
 
 class Xo extends EventEmitter {
+  /** The setting of sdn-controller that the manual asks for. */
+  useDirectChannel = false;
+  config = {
+    getOptional: (/** @type {string} */ path) =>
+      path === "plugins.sdn-controller.useDirectChannel" ? this.useDirectChannel : undefined,
+  };
   /** @type {Record<string, any>} */
   apiMethods = {};
   /** @type {Record<string, Connection>} */
@@ -20,9 +28,12 @@ class Xo extends EventEmitter {
   taskLog = [];
   tasks = {
     create: (/** @type {object} */ properties) => ({
+      id: String(this.taskLog.length),
       run: async (/** @type {() => unknown} */ work) => {
         try {
-          this.taskLog.push({ properties, status: "success", result: await work() });
+          const result = await work();
+          this.taskLog.push({ properties, status: "success", result });
+          return result;
         } catch (error) {
           this.taskLog.push({ properties, status: "failure", result: error });
           throw error;
@@ -121,15 +132,35 @@ class Xo extends EventEmitter {
         await this.#deleteNetwork(path.split("/")[2]);
         return { status: 204, body: "" };
       }
+      const [, plugin, action] = /^\/plugins\/([\w-]+)\/actions\/(load|unload)$/.exec(path) ?? [];
+      if (plugin) {
+        await this.apiMethods[`plugin.${action}`]({ id: plugin });
+        return { status: 204, body: "" };
+      }
       const route = this.routes.find((it) => it.method === method.toLowerCase() && it.pattern.test(path));
       const query = Object.fromEntries(new URLSearchParams(search));
-      const req = { params: route.pattern.exec(path).groups, query, body };
-      let status = 200;
-      const result = await route.callback({ req, res: { status: (/** @type {number} */ code) => (status = code) } });
-      return { status, body: result };
+      return await this.#callRoute(route, { params: route.pattern.exec(path).groups, query, body });
     } catch (error) {
-      return { status: 500, body: { error: /** @type {Error} */ (error).message } };
+      const { code, message } = /** @type {Error & {code: number}} */ (error);
+      return { status: STATUSES[code] ?? 500, body: { error: message } };
     }
+  }
+
+  /** @param {any} route @param {object} req @returns {Promise<{status: number, body: any}>} */
+  async #callRoute(route, req) {
+    let status = 200;
+    /** @param {() => unknown} work @param {any} options */
+    const createAction = async (work, { sync, statusCode, taskProperties }) => {
+      const task = this.tasks.create({ ...taskProperties, name: `REST API: ${taskProperties.name}` });
+      const result = task.run(work);
+      status = sync ? statusCode : 202;
+      if (sync) return result;
+      result.catch(() => "the task has the error");
+      return { taskId: task.id };
+    };
+    const res = { status: (/** @type {number} */ code) => (status = code) };
+    const body = await route.callback({ req, res, createAction });
+    return { status, body };
   }
 
   /** @param {string} id */

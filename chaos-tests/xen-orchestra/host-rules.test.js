@@ -47,25 +47,41 @@ function newHost() {
   return host;
 }
 
-test("rules are written by priority, and only if they miss a port", async () => {
+test("rules are written by priority, and only if they miss a port or have no cookie", async () => {
   const host = newHost();
   for (const rule of [ALLOW, DROP]) await host.add(rule);
-  assert.deepEqual(await host.follow(DROP, OLD, ALLOW), ["add ARP"]);
-  assert.deepEqual(await host.follow(DROP, OLD, ALLOW), []);
+  assert.deepEqual(await host.follow(DROP, ALLOW), []);
   host.ports = ["2"];
   assert.deepEqual(await host.follow(DROP, OLD, ALLOW), ["add ICMP", "add ARP", "add IP"]);
+  assert.deepEqual(await host.follow(DROP, OLD, ALLOW), ["add ARP"]);
   host.flows = [];
   assert.deepEqual(await host.follow(DROP, OLD, ALLOW), ["add ICMP", "add ARP", "add IP"]);
 });
 
+test("a rule needs a flow for each direction that no later rule replaces", async () => {
+  const host = newHost();
+  const [both, later] = [{ ...DROP, direction: "from/to" }, { ...DROP, protocol: "ip", cookie: "0x0c" }];
+  assert.deepEqual(await host.follow(DROP, later), ["add ip"]);
+  await host.add(DROP);
+  assert.deepEqual(await host.follow(both, later), []);
+  assert.deepEqual(await host.follow(both), ["delete ip", "add IP"]);
+});
+
 test("a rule that was changed or deleted while it was written does not stay", async () => {
   const host = newHost();
-  const older = { ...OLD, protocol: "UDP" };
-  await host.follow(ALLOW, DROP, OLD, older);
-  assert.deepEqual(await host.follow({ ...ALLOW, allow: false }, DROP, OLD, older), ["add ICMP"]);
-  assert.deepEqual(await host.follow(DROP, OLD, older), ["delete ICMP"]);
+  await host.follow(ALLOW, DROP);
+  assert.deepEqual(await host.follow({ ...ALLOW, allow: false }, DROP), ["add ICMP"]);
+  assert.deepEqual(await host.follow(DROP, OLD, { ...OLD, protocol: "UDP" }), ["delete ICMP", "add ARP", "add UDP"]);
   assert.deepEqual(await host.follow(DROP, OLD), ["delete UDP", "add ARP"]);
   assert.deepEqual(await host.follow(), ["delete ARP", "delete IP"]);
+});
+
+test("a deletion that fails is repeated, and holds no other rule up", async (t) => {
+  const host = newHost();
+  await host.follow(ALLOW);
+  t.mock.method(host, "delete", () => Promise.reject(new Error("busy")), { times: 1 });
+  await assert.rejects(host.follow(DROP), /"allow ICMP to 10.0.0.0\/8": busy/);
+  assert.deepEqual(await host.follow(DROP), ["delete ICMP"]);
 });
 
 test("a rule's fields are quoted in the command that deletes it", () => {

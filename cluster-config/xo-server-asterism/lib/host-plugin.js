@@ -44,7 +44,7 @@ class HostPlugin {
     const dump = await this.#call("dump-flows", {}).finally(() => this.delete(PROBE));
     const flows = String(JSON.parse(dump).stdout).split("\n").flatMap(parseFlow);
     const ports = flows.filter((flow) => flow.cookie === cookieOf(PROBE)).map((flow) => flow.port);
-    return { ports: ports.sort(), flows };
+    return { ports, flows };
   }
 
   /** @param {string} name @param {Record<string, string>} fields */

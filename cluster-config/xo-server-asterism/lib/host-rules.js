@@ -3,77 +3,80 @@
 
 const { textOf } = require("./failure.js");
 const { cookieOf } = require("./host-plugin.js");
-const { describe } = require("./stored-rules.js");
+const { describe, priorityOf } = require("./stored-rules.js");
 
 /** @import {Flow, HostPlugin} from "./host-plugin.js" */
 /** @import {Rule} from "./stored-rules.js" */
 
 class HostRules {
-  /**
-   * The rules that may be on the host, as JSON, with the ports that they are known to cover.
-   * @type {Map<string, string | undefined>}
-   */
-  #known = new Map();
+  /** The rules that may be on the host. @type {Rule[]} */
+  #known = [];
 
   get isEmpty() {
-    return this.#known.size === 0;
+    return this.#known.length === 0;
   }
 
   /**
    * Writes only the rules that miss a port, since a rule is absent for a moment while it is written.
    * @param {Pick<HostPlugin, "add" | "delete" | "read">} host
-   * @param {Rule[]} rules The highest priority first, so that none acts on a new port before those that outrank it.
+   * @param {Rule[]} rules The highest priority first, which is the order of writing.
    */
   async follow(host, rules) {
     const { ports, flows } = await host.read();
-    await this.#deleteFormer(host, rules, flows);
-    if (!rules.some((rule) => flows.some((flow) => flow.cookie === cookieOf(rule)))) this.#forgetPorts();
+    /** @type {string[]} */
     const refusals = [];
-    for (const rule of rules) {
-      const key = JSON.stringify(rule);
-      // A rule has no flows of its own if a later one has the same match, so its flows alone would not do.
-      if (this.#known.get(key) === ports.join()) continue;
-      try {
-        this.#known.set(key, undefined);
-        if (!ports.every((port) => covers(flows, rule, port))) await host.add(rule);
-        this.#known.set(key, ports.join());
-      } catch (error) {
-        refusals.push(`"${describe(rule)}": ${textOf(error)}`);
-      }
+    const note = (/** @type {Rule} */ rule, /** @type {unknown} */ error) =>
+      refusals.push(`"${describe(rule)}": ${textOf(error)}`);
+
+    // sdn-controller deletes a rule on the hosts first, and from the list later. In between, this may bring it back.
+    const deleted = this.#known.filter((it) => !rules.some((rule) => identityOf(rule) === identityOf(it)));
+    this.#known = [...rules];
+    for (const rule of deleted.filter((it) => flows.some((flow) => flow.cookie === cookieOf(it)))) {
+      await host.delete(rule).catch((error) => {
+        this.#known.push(rule);
+        note(rule, error);
+      });
+    }
+
+    for (const [index, rule] of rules.entries()) {
+      const needed = flowsPerPort(rule, rules.slice(index + 1));
+      if (ports.every((port) => countFlows(flows, rule, port) >= needed)) continue;
+      await host.add(rule).catch((error) => note(rule, error));
     }
     if (refusals.length > 0) throw new Error(refusals.join("; "));
   }
-
-  /**
-   * sdn-controller deletes a rule on the hosts first, and from the list later. In between, `follow` may bring it back.
-   * @param {Pick<HostPlugin, "delete">} host
-   * @param {Rule[]} rules
-   * @param {Flow[]} flows
-   */
-  async #deleteFormer(host, rules, flows) {
-    const stored = rules.map((rule) => JSON.stringify(rule));
-    for (const key of [...this.#known.keys()].filter((it) => !stored.includes(it))) {
-      /** @type {Rule} */
-      const former = JSON.parse(key);
-      // A rule keeps its cookie when only `allow` changes.
-      const isReplaced = former.cookie !== undefined && rules.some((rule) => rule.cookie === former.cookie);
-      if (!isReplaced && flows.some((flow) => flow.cookie === cookieOf(former))) {
-        if (former.cookie === undefined) this.#forgetPorts();
-        await host.delete(former);
-      }
-      this.#known.delete(key);
-    }
-  }
-
-  #forgetPorts() {
-    for (const key of this.#known.keys()) this.#known.set(key, undefined);
-  }
 }
 
-/** Only a cookie ties a flow to its rule. @param {Flow[]} flows @param {Rule} rule @param {string} port */
-function covers(flows, rule, port) {
-  if (rule.cookie === undefined) return false;
-  return flows.some((flow) => flow.cookie === cookieOf(rule) && flow.port === port && flow.allow === rule.allow);
+/** A rule keeps its cookie when only `allow` changes. @param {Rule} rule */
+function identityOf(rule) {
+  return rule.cookie ?? JSON.stringify(rule);
+}
+
+/** One for each direction, unless a later rule replaces that flow. @param {Rule} rule @param {Rule[]} later */
+function flowsPerPort(rule, later) {
+  const replaced = later.filter((it) => matchOf(it) === matchOf(rule)).flatMap(directionsOf);
+  return directionsOf(rule).filter((it) => !replaced.includes(it)).length;
+}
+
+/** @param {Rule} rule */
+function matchOf(rule) {
+  return [priorityOf(rule), rule.protocol, rule.port, rule.ipRange].join().toLowerCase().replace(/\/32$/, "");
+}
+
+/** @param {Rule} rule */
+function directionsOf({ direction }) {
+  return [...new Set(direction.toLowerCase().split("/"))];
+}
+
+/**
+ * No flow is known to belong to a rule without a cookie. Such a rule is written each time, which leaves no gap.
+ * @param {Flow[]} flows
+ * @param {Rule} rule
+ * @param {string} port
+ */
+function countFlows(flows, rule, port) {
+  if (rule.cookie === undefined) return 0;
+  return flows.filter((it) => it.cookie === cookieOf(rule) && it.port === port && it.allow === rule.allow).length;
 }
 
 module.exports = { HostRules };

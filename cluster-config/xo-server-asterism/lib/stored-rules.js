@@ -31,8 +31,12 @@ function rulesOf(network) {
   if (!Array.isArray(texts) || !texts.every((text) => typeof text === "string")) {
     throw new Error(`${RULES_KEY} has an unknown format; expected a list of JSON texts`);
   }
-  const rank = (/** @type {Rule} */ rule) => rule.priority ?? DEFAULT_PRIORITY;
-  return texts.map((text) => JSON.parse(text)).sort((one, other) => rank(other) - rank(one));
+  return texts.map((text) => JSON.parse(text)).sort((one, other) => priorityOf(other) - priorityOf(one));
+}
+
+/** @param {Rule} rule */
+function priorityOf(rule) {
+  return rule.priority ?? DEFAULT_PRIORITY;
 }
 
 /**
@@ -81,4 +85,4 @@ function quoted(text) {
   return /^[\w./:]*$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-module.exports = { RULES_KEY, describe, hasRules, possibleCopies, rulesOf };
+module.exports = { RULES_KEY, describe, hasRules, possibleCopies, priorityOf, rulesOf };

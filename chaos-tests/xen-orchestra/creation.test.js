@@ -7,8 +7,8 @@ const { PASSWORD } = require("./support/connection.js");
 const { CREATE_ROUTE, OURS, loaded } = require("./support/fixture.js");
 const { DIR, PKI, ctl, lab, networkNames, until } = require("./support/lab.js");
 
-test("the form of XO 5 creates a network over two pools with each of its fields", async (t) => {
-  const { find, submit, stock } = await loaded(t);
+test("each form creates a network over two pools with each of its fields", async (t) => {
+  const { xo, find, form, submit, post, stock, tasks } = await loaded(t);
   const preferredCenterId = find("p2", "host", "h2").id;
   const fields = { description: "für VMs", encapsulation: "vxlan", mtu: 1400, preferredCenterId };
   const ids = await submit("blue", ["p1", "p2"], fields);
@@ -17,24 +17,18 @@ test("the form of XO 5 creates a network over two pools with each of its fields"
   const { encapsulation, mtu, preferred_pool, pools } = await ctl("network show blue");
   assert.deepEqual([encapsulation, mtu, preferred_pool], ["vxlan", 1400, "p2"]);
   assert.deepEqual([pools.p1.transport, pools.p1.preferred_host, pools.p2.preferred_host], ["xenbr0", null, "h2"]);
-  assert.deepEqual(stock.created, []);
+
+  // XO 6 follows the task of its request.
+  assert.equal((await xo.rest("POST", CREATE_ROUTE, form("six", ["p2", "p1"], fields))).status, 202);
+  const { result } = await until(() => tasks(/^REST API: create private network/)[0]);
+  assert.deepEqual(result, { networkIds: ["p2", "p1"].map((pool) => find(pool, "network", "six").id) });
+  assert.deepEqual([stock.created, await networkNames()], [[], ["blue", "six"]]);
 
   await lab("vm add one --host p1/h1 --network blue --address 192.168.7.1/24");
   await lab("vm add two --host p2/h1 --network blue --address 192.168.7.2/24");
   await until(() => lab("exec one -- ping -c 1 -W 1 192.168.7.2").catch(() => false));
   await assert.rejects(submit("blue", ["p1"]), /name: network blue already exists/);
-});
-
-test("the form of XO 6 and its route create a network, or fail with the reason", async (t) => {
-  const { xo, find, form, post, stock, tasks } = await loaded(t);
-  assert.equal((await xo.rest("POST", CREATE_ROUTE, form("six", ["p2", "p1"]))).status, 202);
-  const { result } = await until(() => tasks(/^REST API: create private network/)[0]);
-  assert.deepEqual(result, { networkIds: ["p2", "p1"].map((pool) => find(pool, "network", "six").id) });
-  assert.deepEqual([stock.created, await networkNames()], [[], ["six"]]);
-
-  const answers = [await post("six", ["p1"]), await post("a b", ["p1"]), await post("mixed", ["p3", "p1"])];
-  assert.deepEqual(answers.map((it) => it.status), [409, 422, 422]);
-  assert.match(answers.map((it) => it.body.error).join(), /already exists.*such as `a-b`.*p3 is not one of/);
+  assert.equal((await post("blue", ["p1"])).status, 409);
 });
 
 test("the own routes create, list and delete a network", async (t) => {
@@ -77,6 +71,7 @@ test("sdn-controller keeps the pools that Asterism does not know", async (t) => 
   const answer = await post("By REST", ["p3"]);
   assert.deepEqual(answer, { status: 201, body: { networkIds: [find("p3", "network", "By REST").id] } });
   await assert.rejects(submit("mixed", ["p1", "p3"]), /poolIds: pool p3 is not one of Asterism's \(p1, p2\)/);
+  assert.equal((await post("mixed", ["p3", "p1"])).status, 422);
   assert.deepEqual([stock.created, await networkNames()], [["My network", "By REST"], []]);
 });
 

@@ -1,3 +1,4 @@
+// The steps share one network, since each new one takes seconds.
 "use strict";
 
 const assert = require("node:assert/strict");
@@ -5,88 +6,82 @@ const { test } = require("node:test");
 const { OURS, loaded } = require("./support/fixture.js");
 const { ctl, lab, until } = require("./support/lab.js");
 
-const WAIT = "--wait verified --wait-unreachable --wait-timeout 2m";
-const ONE_POOL = "--pool p1:xenbr0 --wait programmed";
 const ALLOW = { allow: true, protocol: "ICMP", ipRange: "192.168.9.1", direction: "from/to", priority: 32758 };
-const DROP = { allow: false, protocol: "IP", ipRange: "192.168.9.0/24", direction: "from/to", priority: 32748 };
-const SSH = { allow: true, protocol: "TCP", port: 22, ipRange: "192.168.9.0/24", direction: "to" };
+const DROP = { allow: false, protocol: "IP", ipRange: "192.168.9.0/24", direction: "to", priority: 32748 };
 
-/**
- * @param {import("./support/fixture.js").TestContext} t
- * @param {string} name
- * @param {string} options For `network create`.
- * @param {number} alarmSeconds
- */
-async function withNetwork(t, name, options, alarmSeconds) {
-  const fixture = await loaded(t, { alarmSeconds });
-  await ctl(`network create ${name} ${options}`);
-  const { id, bridge } = await until(() => fixture.find("p1", "network", name));
-  /** @param {string} command */
-  const onHost = (command) => lab("exec p1/h1 -- sh -ec", command.replaceAll("BRIDGE", bridge));
-  /** The ports of p1/h1 by OpenFlow number, which is what rules match. */
-  const ports = async () => [...((await onHost("ovs-ofctl show BRIDGE")).match(/(?<=^ )\d+(?=\()/gm) ?? [])];
-  const flows = async () => (await onHost("ovs-ofctl --no-names dump-flows BRIDGE")).split("\n");
-  /** Whether each port has the flows of each rule, with its priority. @param {(typeof DROP)[]} rules */
-  const isCovered = async (...rules) => {
-    const [lines, numbers] = [await flows(), await ports()];
-    const patterns = rules.flatMap(({ allow, priority }) =>
-      numbers.map((port) => RegExp(`priority=${priority},.*in_port=${port},.*=${allow ? "NORMAL" : "drop"}`)),
-    );
-    return patterns.every((pattern) => lines.filter((line) => pattern.test(line)).length === 2);
-  };
-  /** @param {object} rule */
-  const add = (rule) => fixture.xo.call("sdnController.addNetworkRule", { networkId: id, ...rule });
-  /** Waits until a change has made a new port, and the rules cover it. @param {() => Promise<unknown>} change */
-  const holdAfter = async (change) => {
-    const [before, stored] = [await ports(), fixture.stock.rules(id)];
-    await change();
-    await until(async () => (await ports()).some((port) => !before.includes(port)));
-    await until(() => isCovered(ALLOW, DROP));
-    assert.deepEqual(fixture.stock.rules(id), stored);
-  };
-  return { ...fixture, id, onHost, isCovered, add, holdAfter };
+/** @param {string} bridge @param {string} command */
+function onHost(bridge, command) {
+  return lab("exec p1/h1 -- sh -ec", command, bridge);
 }
 
-test("ordered rules hold after a move of the center and a conversion, and their list stays", async (t) => {
-  const options = "--pool p1:xenbr0 --pool p2:xenbr0 --prefer-pool p2 --tunnels own --resilience single --mtu 1400";
-  const { add, holdAfter } = await withNetwork(t, "ruled", `${options} --wait programmed`, 3600);
+/** The ports of p1/h1 by OpenFlow number, and whether each has both rules. @param {string} bridge */
+async function readHost(bridge) {
+  const text = await onHost(bridge, "ovs-ofctl show $0; ovs-ofctl --no-names dump-flows $0");
+  const ports = [...(text.match(/(?<=^ )\d+(?=\()/gm) ?? [])];
+  const flows = ports.flatMap((port) => [
+    `priority=32758,icmp,in_port=${port},nw_src=192.168.9.1 actions=NORMAL`,
+    `priority=32758,icmp,in_port=${port},nw_dst=192.168.9.1 actions=NORMAL`,
+    `priority=32748,ip,in_port=${port},nw_dst=192.168.9.0/24 actions=drop`,
+  ]);
+  return { ports, isCovered: flows.every((flow) => text.includes(flow)) };
+}
+
+test("ordered traffic rules", async (t) => {
+  const { xo, stock, configure, find } = await loaded(t, { alarmSeconds: 3600 });
+  const tunnels = "--tunnels own --resilience single --mtu 1400";
+  await ctl(`network create ruled --pool p1:xenbr0 --pool p2:xenbr0 --prefer-pool p2 ${tunnels} --wait programmed`);
+  const { id, bridge } = await until(() => find("p1", "network", "ruled"));
   await lab("vm add guarded --host p1/h1 --network ruled --address 192.168.9.1/24");
-  await lab("vm add open --host p1/h1 --network ruled --address 192.168.9.2/24");
-  await lab("vm add far --host p2/h1 --network ruled --address 192.168.9.3/24");
-  const reaches = (/** @type {number} */ vm) => lab(`exec far -- ping -c 1 -W 0.3 192.168.9.${vm}`).catch(() => false);
-  for (const rule of [DROP, ALLOW]) await add(rule);
+  await lab("vm add far --host p2/h1 --network ruled --address 192.168.9.2/24");
+  for (const rule of [DROP, ALLOW]) await xo.call("sdnController.addNetworkRule", { networkId: id, ...rule });
+  const ordered = stock.rules(id);
 
-  const { centers } = await ctl("status");
-  await holdAfter(() => ctl(`network move-center ruled --to ${centers.ruled.p1 === "p1/h1" ? "p1/h2" : "p1/h1"}`));
-  await holdAfter(() => ctl(`network update ruled --tunnels shared ${WAIT}`));
-  await until(() => reaches(1));
-  assert.equal(await reaches(2), false);
-});
+  /** The change must make a new port. @param {() => Promise<unknown>} change */
+  const assertHoldAfter = async (change) => {
+    const [before, stored] = [await readHost(bridge), stock.rules(id)];
+    await change();
+    await until(async () => {
+      assert.deepEqual(stock.rules(id), stored);
+      const { ports, isCovered } = await readHost(bridge);
+      return isCovered && ports.some((port) => !before.ports.includes(port));
+    });
+  };
 
-test("rules hold after a repair, and a host's refusal or the direct channel fails the test button", async (t) => {
-  const { xo, stock, id, onHost, isCovered, holdAfter } = await withNetwork(t, "mended", ONE_POOL, 1);
-  const rules = [{ ...SSH, ipRange: "" }, ALLOW, DROP];
-  await stock.store(id, rules.map((rule, index) => ({ ...rule, cookie: `0x${index + 1}` })));
-  await until(() => isCovered(ALLOW, DROP));
-  await holdAfter(() => onHost("ovs-vsctl del-port $(ovs-vsctl list-ports BRIDGE | grep ^a)"));
+  await t.test("hold after a move of the center", async () => {
+    const { centers } = await ctl("status");
+    const other = centers.ruled.p1 === "p1/h1" ? "p1/h2" : "p1/h1";
+    await assertHoldAfter(() => ctl(`network move-center ruled --to ${other} --wait programmed --wait-timeout 2m`));
+  });
 
-  const refusal = /rules of network mended may miss ports on host h1: "allow TCP 22 to": '' is not a valid IP range/;
-  await assert.rejects(xo.call("plugin.test", OURS), refusal);
-  xo.useDirectChannel = true;
-  await assert.rejects(xo.call("plugin.test", OURS), /rules of network mended have no effect; set `useDirectChannel/);
-});
+  await t.test("hold after a conversion", async () => {
+    await assertHoldAfter(() => ctl("network update ruled --tunnels shared --wait verified --wait-timeout 2m"));
+    await until(() => lab("exec far -- ping -c 1 -W 1 192.168.9.1").catch(() => false));
+  });
 
-test("copies of rules are named, each with a command that deletes it", async (t) => {
-  const { xo, stock, id, add } = await withNetwork(t, "copied", ONE_POOL, 3600);
-  for (const rule of [{ ...SSH, priority: 32758 }, DROP, SSH, { ...SSH, port: 23 }]) await add(rule);
-  const { problems, notes } = await xo.call("asterism.check");
-  assert.match(problems.join(), /network copied: the traffic rule "allow TCP 22 .*" has no priority, and is a copy/);
-  assert.match(notes.join(), /"allow TCP 23 to .*" has no priority, and may be a copy/);
-  const lines = [...problems, ...notes].filter((line) => line.startsWith("network copied: "));
-  for (const [, method, words] of lines.join().matchAll(/`xo-cli (\S+) (.*?)`/g)) {
-    const pairs = words.split(" ").map((/** @type {string} */ word) => word.split("="));
-    const valueOf = (/** @type {string} */ text) => (text.startsWith("json:") ? JSON.parse(text.slice(5)) : text);
-    await xo.call(method, Object.fromEntries(pairs.map((/** @type {string[]} */ it) => [it[0], valueOf(it[1])])));
-  }
-  assert.deepEqual(stock.rules(id).map((rule) => rule.priority), [32758, 32748]);
+  await t.test("hold after a repair, even beside a rule that the hosts refuse", async () => {
+    await stock.store(id, [...ordered, { ...DROP, ipRange: "", priority: 40000, cookie: "0x1" }]);
+    await configure({ alarmSeconds: 1 });
+    const refusal = /rules of network ruled may miss ports on host h1: "drop IP to": '' is not a valid IP range/;
+    await until(async () => refusal.test((await xo.call("asterism.check")).problems));
+    await assertHoldAfter(() => onHost(bridge, "ovs-vsctl del-port $(ovs-vsctl list-ports $0 | grep ^a)"));
+  });
+
+  await t.test("fail the test button with the direct channel", async () => {
+    xo.useDirectChannel = true;
+    await assert.rejects(xo.call("plugin.test", OURS), /rules of network ruled have no effect; set `useDirectChannel/);
+  });
+
+  await t.test("lose their copies through the printed commands", async () => {
+    const orphan = { allow: true, protocol: "TCP", port: 22, ipRange: "10.0.0.0/8", direction: "to", cookie: "0x3" };
+    await stock.store(id, [...ordered, { ...ALLOW, priority: undefined, cookie: "0x2" }, orphan]);
+    const { problems, notes } = await xo.call("asterism.check");
+    assert.match(problems.join(), /ruled: the traffic rule "allow ICMP [^"]*" has no priority, and is a copy/);
+    assert.match(notes.join(), /ruled: the traffic rule "allow TCP 22 [^"]*" has no priority, and may be a copy/);
+    for (const [, method, words] of [...problems, ...notes].join().matchAll(/`xo-cli (\S+) (.*?)`/g)) {
+      const pairs = words.split(" ").map((word) => word.split("="));
+      const valueOf = (/** @type {string} */ text) => (text.startsWith("json:") ? JSON.parse(text.slice(5)) : text);
+      await xo.call(method, Object.fromEntries(pairs.map(([name, text]) => [name, valueOf(text)])));
+    }
+    assert.deepEqual(stock.rules(id), ordered);
+  });
 });

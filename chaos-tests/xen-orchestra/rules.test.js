@@ -26,6 +26,16 @@ async function readHost(bridge) {
   return { ports, isCovered: flows.every((flow) => text.includes(flow)) };
 }
 
+/** The port keeps its number if the leader restores it before the switch has looked. @param {string} bridge */
+async function deleteSharedPort(bridge) {
+  const before = await readHost(bridge);
+  await until(async () => {
+    await onHost(bridge, "for port in $(ovs-vsctl list-ports $0 | grep ^a); do ovs-vsctl del-port $port; done");
+    const { ports } = await readHost(bridge);
+    return before.ports.some((port) => !ports.includes(port));
+  });
+}
+
 test("ordered traffic rules", async (t) => {
   const { xo, stock, configure, find } = await loaded(t, { alarmSeconds: 3600 });
   const tunnels = "--tunnels own --resilience single --mtu 1400";
@@ -63,7 +73,7 @@ test("ordered traffic rules", async (t) => {
     await configure({ alarmSeconds: 1 });
     const refusal = /rules of network ruled may miss ports on host h1: "drop IP to": '' is not a valid IP range/;
     await until(async () => refusal.test((await xo.call("asterism.check")).problems));
-    await assertHoldAfter(() => onHost(bridge, "ovs-vsctl del-port $(ovs-vsctl list-ports $0 | grep ^a)"));
+    await assertHoldAfter(() => deleteSharedPort(bridge));
   });
 
   await t.test("fail the test button with the direct channel", async () => {

@@ -161,9 +161,9 @@ fn direct_channel(pool: &ObservedPool) -> Option<CheckItem> {
     let rules = &pool.traffic_rules;
     let text = "Xen Orchestra lists traffic rules that may have no effect: it uses the direct channel, and hosts \
                 with this cluster's CA refuse its own certificate";
-    let remedy = "set `useDirectChannel = false` for its plugin sdn-controller, and restart xo-server. The \
-                  rules also work with a certificate from `asterctl pki issue --orchestra`, which Asterism \
-                  can't see";
+    let remedy = "set `useDirectChannel = false` for its plugin sdn-controller, and restart xo-server. \
+                  Rules on interfaces also work with a certificate from `asterctl pki issue --orchestra`, \
+                  which Asterism can't see";
     let has_rules = rules.on_interfaces || !rules.networks.is_empty();
     (has_rules && !rules.uses_xapi).then(|| item(Severity::Warning, "orchestra", text, remedy))
 }

@@ -44,6 +44,8 @@ fn basic_vms_get_addresses_that_follow_them_and_no_other_vm_hears_of_it() {
         lab.add_new_guest("web", home, "blue")?;
         // A real guest boots for longer than its pool takes to report its name.
         stage::wait_for_text(&lab, "vm find 192.168.7.10", "web")?;
+        // The state has the address before the DHCP server does.
+        stage::wait_until_verified(&lab)?;
         assert_eq!(lab.start_dhcp("web")?, Lease { cidr: "192.168.7.10/24".parse()?, mtu: 1446 });
         assert!(lab.vm("web")?.is_refused(lab.vm("far")?.address(), PATIENCE)?);
         lab.wait_for_ping("web", "far", PATIENCE)?;

@@ -261,6 +261,16 @@ fn a_center_that_dies_while_its_site_is_away_is_replaced_and_recorded_when_the_s
 }
 
 #[test]
+fn the_first_root_is_in_a_pool_with_a_standby() {
+    let hosts = "host small/a 10.0.0.1\nhost large/b 10.0.0.2\nhost large/c 10.0.0.3";
+    let mut world =
+        World::of(&format!("pool small\npool large\n{hosts}\nnetwork n small large resilience=dual"));
+    world.elect();
+    world.settle();
+    assert_eq!(world.state().topologies()[&NetworkId(1)].root(), Some(HostId(2)));
+}
+
+#[test]
 fn a_lossy_link_gets_a_higher_multiplier_in_steps_and_returns_in_steps() {
     for hosts in 1..=3 {
         let mut sites = Sites::new(2, hosts, "resilience=dual");

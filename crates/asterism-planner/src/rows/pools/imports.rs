@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use asterism_model::{
     AdoptedNetwork, FeatureLevel, NetworkId, NetworkState, ObservedPool, PoolId, PoolInventory,
-    PoolNetworkKey, bridge_name,
+    PoolNetworkKey,
 };
 
 /// The value for [`PoolInventory::imported`].
@@ -34,9 +34,9 @@ pub(crate) fn imported(
         if found.len() > 1 {
             found.retain(|it| Some(it) == state.imported_into(pool, id));
         }
-        let network = found.pop().filter(|it| it.bridge != bridge_name(id) && !is_adopted(id))?;
-        // A key on the network of a NIC or VLAN must not lead tunnels there.
-        inventory.network(&network.bridge).is_none().then_some((id, network))
+        // A key on the network of a NIC or VLAN, or on the hosts' internal one, must not lead tunnels there.
+        let is_private = |bridge: &str| bridge.starts_with("xapi") && inventory.network(bridge).is_none();
+        found.pop().filter(|it| is_private(&it.bridge) && !is_adopted(id)).map(|network| (id, network))
     };
     with_key.into_iter().filter_map(choose).collect()
 }

@@ -82,6 +82,24 @@ impl Fixture {
 }
 
 #[test]
+fn only_a_private_network_with_a_bridge_of_xapi_counts_as_imported() {
+    let mut fixture = Fixture::settled(CARRYING);
+    let mut inventory = fixture.state.pools()[&PoolId(1)].xapi().unwrap().inventory.clone().unwrap();
+    let vlan = asterism_model::SiteNetwork { uuid: XapiUuid(9), label: "VLAN".into(), tags: [120].into() };
+    inventory.networks.insert("xapi1".parse().unwrap(), vlan);
+    let imported = |fixture: &Fixture| {
+        crate::rows::pools::imports::imported(&fixture.state, PoolId(1), &inventory, &fixture.pool.shows)
+            .len()
+    };
+    for (bridge, count) in [("ast1", 0), ("xenbr1", 0), ("xenapi", 0), ("xapi1", 0), ("xapi2", 1)] {
+        fixture.network().bridge = bridge.into();
+        assert_eq!(imported(&fixture), count, "{bridge}");
+    }
+    fixture.state = asterism_testkit::model::state_at(asterism_model::FeatureLevel::FLOOR, POOL);
+    assert_eq!(imported(&fixture), 0, "an older controller could not read it");
+}
+
+#[test]
 fn a_pool_that_carries_nothing_is_left_as_it_is() {
     Fixture::of("").assert_settled();
 }

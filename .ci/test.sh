@@ -117,7 +117,7 @@ timed() {
 
 # The scripts and benchmarks mostly wait, so four of them run at once, as laboratories do.
 scripts() {
-    local running=()
+    local running=() lab_tests
     check chaos-tests/xen-orchestra/run.sh &
     running+=($!)
     benchmarks_of_crates &
@@ -126,8 +126,9 @@ scripts() {
     running+=($!)
     check chaos-tests/releases/system-files.sh
     # An older and a newer Open vSwitch than that of Debian 12.
-    check chaos-tests/lab/open-vswitch.sh bullseye centers::
-    check chaos-tests/lab/open-vswitch.sh trixie centers::
+    lab_tests=$(jq -er '."rust-binaries"."asterism-lab::lab"."binary-path"' "$logs/built")
+    ASTERISM_LAB_TESTS=$lab_tests check chaos-tests/lab/open-vswitch.sh bullseye centers::
+    ASTERISM_LAB_TESTS=$lab_tests check chaos-tests/lab/open-vswitch.sh trixie centers::
     wait "${running[@]}"
 }
 

@@ -2,6 +2,7 @@
 # Runs tests with the Open vSwitch of a Debian release: chaos-tests/lab/open-vswitch.sh bullseye [TEST...]
 # TEST is part of the name of a laboratory test. The default is the conformance tests and all tests that start hosts.
 # The packages and their libraries are unpacked once into the build directory; nothing is installed.
+# ASTERISM_LAB_TESTS may name the built test program of the laboratory; nothing is compiled for its tests then.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -15,8 +16,12 @@ main() {
     tree=$target/open-vswitch/$1
     [ -d "$tree" ] || unpack "$1" "$tree"
     shift
-    # As .ci/test.sh does, so that nothing is compiled twice.
-    cargo build --workspace --bins --tests --locked
+    local tests=(env --chdir chaos-tests/lab "${ASTERISM_LAB_TESTS:-}")
+    if [ -z "${ASTERISM_LAB_TESTS:-}" ]; then
+        # As .ci/test.sh does, so that nothing is compiled twice.
+        cargo build --workspace --bins --tests --locked
+        tests=(cargo test --workspace --test lab --locked --no-fail-fast --)
+    fi
     # A test that can't run here fails.
     export CI=true ASTERISM_LAB_OPENVSWITCH=$tree
     "$target/debug/asterism-lab" internal sandbox -- ovs-vswitchd --version
@@ -25,7 +30,6 @@ main() {
         "$target/debug/asterism-lab" internal sandbox -- \
             sh -c 'ip link set lo up && exec cargo test --workspace --test ovsdb --locked --offline'
     fi
-    local tests=(cargo test --workspace --test lab --locked --no-fail-fast --)
     [ $# -gt 0 ] || set -- end_to_end:: hosts::
     if [[ $("${tests[@]}" --list "$@") != *": test"* ]]; then
         echo "open-vswitch.sh: no test has a name like $*" >&2

@@ -55,7 +55,7 @@ fn assert_run_is_kept(seed: u64, options: Options, cause: &[&str]) {
 #[test]
 fn idle_vms_are_reached_because_of_a_flush() {
     for (seed, options, without_flush) in [
-        (1798722175413831, without_sites(), Breakage::ConversionsUnflushed),
+        (9, without_sites(), Breakage::ConversionsUnflushed),
         (7, without_sites(), Breakage::StarsUnflushed),
         (2, own_tunnels(), Breakage::GatewaysUnflushed),
         (9, Options::default(), Breakage::MemberEndsUnflushed),

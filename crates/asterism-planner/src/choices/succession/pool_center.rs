@@ -1,6 +1,8 @@
 //! The next step of a network's pool-center. See the table in [`crate::succession`].
 
-use asterism_model::{Cause, Choice, Host, HostId, NextPool, PoolId, PoolLink, Shape, Timestamp, Topology};
+use asterism_model::{
+    Cause, Choice, Host, HostId, NextPool, PoolId, PoolLink, Resilience, Shape, Timestamp, Topology,
+};
 
 use super::{Step, Succession, cut_off::latest};
 use crate::{
@@ -72,6 +74,13 @@ impl Succession<'_> {
         self.pool_works(pool) && center.is_some_and(|center| self.election.verdicts.of(center).is_able())
     }
 
+    /// In the first election, no star has its standby yet.
+    fn can_have_standby(&self, pool: PoolId) -> bool {
+        let hosts = self.members.of_star(self.network, pool).iter();
+        let mut fit = hosts.filter(|host| host.is_eligible() && self.election.failure(host.id).is_none());
+        self.network.resilience == Resilience::Dual && fit.nth(1).is_some()
+    }
+
     fn able_others(&self, pool: PoolId) -> impl Iterator<Item = PoolId> {
         self.topology.stars.keys().copied().filter(move |other| *other != pool && self.is_able(*other))
     }
@@ -134,7 +143,7 @@ impl Succession<'_> {
             PoolOrder {
                 center_health: center.map(|center| self.election.health(center)),
                 missing_paths: center.map(|center| self.missing_paths(center)),
-                lacks_standby: stars.get(&pool).is_none_or(|star| star.standby.is_none()),
+                lacks_standby: !self.can_have_standby(pool),
                 networks: self.election.load.pool(pool),
                 pool,
             }

@@ -80,7 +80,10 @@ pub enum Obstacle {
          delete`"
     )]
     AdoptedGone { network: String, uuid: XapiUuid },
-    #[error("network {network}: two networks of the pool carry its key; destroy the one without VMs")]
+    #[error(
+        "network {network}: two networks of the pool carry its key `asterism-network`; remove it from the one \
+         without tunnels"
+    )]
     Twice { network: String },
     #[error("network {network}: host {host} has no PIF on {transport}")]
     NoTransport { network: String, host: XapiUuid, transport: TransportName },

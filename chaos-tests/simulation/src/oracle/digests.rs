@@ -30,7 +30,9 @@ impl Digests {
             let found = digest(state);
             let known = self.known.entry(index).or_insert_with(|| found.clone());
             if *known != found {
-                return Err(format!("{node} has digest {found} at index {index}, another replica {known}"));
+                return Err(format!(
+                    "{node} has digest {found} at index {index}, another controller {known}"
+                ));
             }
         }
         Ok(())

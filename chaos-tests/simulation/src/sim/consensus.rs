@@ -254,7 +254,7 @@ impl World {
             .collect();
         for id in its {
             if let Some(proposer) = self.consensus.unanswered.remove(&id) {
-                self.answer(proposer, Answer::Unknown("the replica is no longer the leader"));
+                self.answer(proposer, Answer::Unknown("the controller is no longer the leader"));
             }
         }
     }

@@ -60,7 +60,7 @@ impl Health {
             });
         }
         let asked = members.iter().filter(|member| !local || member.peer.node == self.consensus.node);
-        let controllers = join_all(asked.map(|member| self.replica_status(member))).await;
+        let controllers = join_all(asked.map(|member| self.controller_status(member))).await;
         let (state, now) = (self.consensus.state(), self.consensus.clock.wall());
         let is_recent_claim = |event: &&Arc<Event>| {
             matches!(event.kind, EventKind::EpochClaimed { .. })
@@ -104,7 +104,7 @@ impl Health {
         }
     }
 
-    async fn replica_status(&self, member: &MemberStatus) -> v1::Controller {
+    async fn controller_status(&self, member: &MemberStatus) -> v1::Controller {
         let asked = Instant::now();
         let is_own = member.peer.node == self.consensus.node;
         let answer =

@@ -251,7 +251,7 @@ mod tests {
     /// Found by the process chaos tests: clients treated the refusal as their own, and gave up although other
     /// controllers would have answered.
     #[test]
-    fn a_replica_that_was_removed_sends_callers_to_others() {
+    fn a_controller_that_was_removed_sends_callers_to_others() {
         let refusal = ApiError::NotPermitted("controller 2 is no member of the cluster".into());
         let failure =
             Failure::from_status(&translate_error(refusal.into(), ApiError::NotLeader { leader: None }));

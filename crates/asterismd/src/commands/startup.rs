@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_that_no_replica_accepts_is_reported_with_the_reason() {
+    fn a_certificate_that_no_controller_accepts_is_reported_with_the_reason() {
         let dir = files();
         let config = load(dir.path(), "1", "1");
         for (now, reported) in [

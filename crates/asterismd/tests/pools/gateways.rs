@@ -32,9 +32,9 @@ fn with_vlans(seed: u8, tags: impl IntoIterator<Item = u16>) -> Simulator {
 }
 
 /// Waits until `verify` has this text, or lacks it.
-async fn verify(replica: &mut Cluster, text: &str, has_it: bool) {
+async fn verify(controller: &mut Cluster, text: &str, has_it: bool) {
     let fits = |answer: &v1::Verification| answer.problems.iter().any(|it| it.text.contains(text)) == has_it;
-    replica.until_answer(text, v1::VerifyRequest::default(), fits).await;
+    controller.until_answer(text, v1::VerifyRequest::default(), fits).await;
 }
 
 #[tokio::test]
@@ -42,9 +42,9 @@ async fn a_changed_vlan_stays_closed_through_a_restoration_until_it_is_confirmed
     let pool = with_vlans(193, [120, 121]);
     let ipv6 = [pool.pif("h1", "office121").as_str(), "Static", "fd00:7::1/64", "", ""].map(Value::text);
     pool.call("PIF.reconfigure_ipv6", ipv6.into()).unwrap();
-    let mut replica = start().await;
-    replica.add_xapi_pool("xcp", &pool).await;
-    let mut client = replica.client.clone();
+    let mut controller = start().await;
+    controller.add_xapi_pool("xcp", &pool).await;
+    let mut client = controller.client.clone();
     client.write(&create("blue", "xcp")).await.unwrap();
     let refusal = client.write(&add_gateway("blue", "office121", None)).await.unwrap_err();
     assert!(refusal.message.contains("its own interface"), "{refusal}");
@@ -53,23 +53,23 @@ async fn a_changed_vlan_stays_closed_through_a_restoration_until_it_is_confirmed
     pool.remove_vlan("h1", "office120").unwrap();
     pool.add_vlan("h1", "site", 66, "office120").unwrap();
     let (alarm, blue) = ("is now office120 (VLAN 66)", || "blue".parse().unwrap());
-    verify(&mut replica, alarm, true).await;
+    verify(&mut controller, alarm, true).await;
     client.write(&Operation::DeleteNetwork { network: blue() }).await.unwrap();
     client.write(&Operation::RestoreNetwork { network: blue(), from: None }).await.unwrap();
-    verify(&mut replica, alarm, true).await;
+    verify(&mut controller, alarm, true).await;
     let refusal = client.write(&add_gateway("blue", "office120", Some(120))).await.unwrap_err();
     assert!(refusal.message.contains("is VLAN 66, not VLAN 120"), "{refusal}");
     client.write(&add_gateway("blue", "office120", None)).await.unwrap();
-    verify(&mut replica, alarm, false).await;
+    verify(&mut controller, alarm, false).await;
 }
 
 #[tokio::test]
 async fn of_two_simultaneous_gateways_to_one_vlan_one_is_refused() {
     let tags = 120..125_u16;
     let pool = with_vlans(93, tags.clone());
-    let mut replica = start().await;
-    replica.add_xapi_pool("xcp", &pool).await;
-    let (mut one, mut other) = (replica.client.clone(), replica.client.clone());
+    let mut controller = start().await;
+    controller.add_xapi_pool("xcp", &pool).await;
+    let (mut one, mut other) = (controller.client.clone(), controller.client.clone());
     for tag in tags {
         let [blue, red] = ["blue", "red"].map(|color| format!("{color}{tag}"));
         one.write(&create(&blue, "xcp")).await.unwrap();

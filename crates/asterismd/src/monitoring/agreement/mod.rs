@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_replica_with_another_history_does_not_stop_as_damaged() {
+    fn a_controller_with_another_history_does_not_stop_as_damaged() {
         let status = |digest: &str, refusal: &str| {
             let digests = vec![v1::StateDigest { index: 15, digest: digest.into() }];
             ControllerDigests::from(v1::ControllerStatus {

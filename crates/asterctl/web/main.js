@@ -9,7 +9,7 @@ import { hostPage, hostsPage } from "./pages/hosts.js";
 import { networkPage, networksPage } from "./pages/networks.js";
 import { overviewPage } from "./pages/overview.js";
 import { poolPage, poolsPage } from "./pages/pools.js";
-import { controllersPage } from "./pages/controllers.js";
+import { replicasPage } from "./pages/replicas.js";
 import { searchPage } from "./pages/search.js";
 import { tracePage } from "./pages/trace.js";
 import { vmPage, vmsPage } from "./pages/vms.js";
@@ -28,7 +28,7 @@ const SECTIONS = [
   { path: "pools", title: "Pools", list: poolsPage, item: poolPage },
   { path: "vms", title: "VMs", list: vmsPage, item: vmPage },
   { path: "trace", title: "Trace", list: tracePage },
-  { path: "controllers", title: "Controllers", list: controllersPage },
+  { path: "controllers", title: "Controllers", list: replicasPage },
   { path: "events", title: "Events", list: eventsPage },
   { path: "audit", title: "Audit", list: auditPage, isListed: isOperator },
   { path: "firewall", title: "Firewall", list: networksPage, item: firewallPage, isListed: () => false },

@@ -66,7 +66,7 @@ export function refresh() {
 
 const get = async (path, query) => (await request({ path, query })).data;
 
-/** The alarm about the quorum absorbs its causes, the silent controllers, and its effect, the checks without a result. */
+/** The alarm about the quorum absorbs its causes, the silent replicas, and its effect, the checks without a result. */
 async function loadStatus() {
   const status = await get("status");
   for (const alarm of status.alarms) {
@@ -150,7 +150,7 @@ function byObject({ alarms }) {
   return all;
 }
 
-/** Without a leader, controllers answer only stale reads. */
+/** Without a leader, replicas answer only stale reads. */
 const getOrStale = (path) => get(path, resources.get("status")?.data?.stale ? { consistency: "stale" } : {});
 
 /** Requests the newest known event again: if it differs, the cluster was restored or events were missed. */

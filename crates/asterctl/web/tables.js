@@ -113,7 +113,7 @@ export function poolState(pool, hosts) {
   return state(silent > 0 && `${counted(silent, "host")} not answering`);
 }
 
-export function controllerState({ node, status, refused, hung_disk, is_drained }) {
+export function replicaState({ node, status, refused, hung_disk, is_drained }) {
   const alarms = alarmsOf("controller", node);
   if (!status) return stateOf(alarms, "not answering");
   if (refused) return stateOf(alarms, "refused");

@@ -35,7 +35,7 @@ const FILES: &[(&str, &str)] = embed![
     "/pages/networks.js",
     "/pages/overview.js",
     "/pages/pools.js",
-    "/pages/controllers.js",
+    "/pages/replicas.js",
     "/pages/search.js",
     "/pages/trace-form.js",
     "/pages/trace.js",

@@ -6,7 +6,7 @@ import { nextStep } from "../guide.js";
 import { alarmList, recentEvents } from "../panels.js";
 import { href } from "../route.js";
 import { runningVms } from "../store.js";
-import { harmState, hostState, networkState, networkTable, poolState, controllerState } from "../tables.js";
+import { harmState, hostState, networkState, networkTable, poolState, replicaState } from "../tables.js";
 import { counted } from "../text.js";
 import { badge, card, heading, vmHref } from "../widgets.js";
 
@@ -25,7 +25,7 @@ export function overviewPage({ openAlarms, networks, hosts, pools, cluster, harm
         pools.map((pool) => poolState(pool, hosts)),
       ),
       vmTile(hosts, [...harms.values()]),
-      tile("Controllers", cluster.replicas.map(controllerState)),
+      tile("Controllers", cluster.replicas.map(replicaState)),
     ),
     alarmList(openAlarms) ?? h("p.banner.ok", h("strong", "No alarms."), " All health checks pass."),
     h("div.columns", networksCard(networks), recentEvents()),

@@ -1,15 +1,15 @@
-// The controllers.
+// The controller replicas.
 
 import { h } from "../dom.js";
 import { alarmList, whatIf } from "../panels.js";
 import { route, withParams } from "../route.js";
-import { controllerState } from "../tables.js";
+import { replicaState } from "../tables.js";
 import { counted } from "../text.js";
 import { badge, card, heading, note, table, time } from "../widgets.js";
 
 const COLUMNS = {
   Controller: (it) => `${it.node}${it.is_voter ? "" : " (learner)"}`,
-  State: (it) => badge(controllerState(it)),
+  State: (it) => badge(replicaState(it)),
   Address: (it) => it.address,
   "Lag in entries": (it) => it.status?.lag,
   "Applied index": (it) => it.status?.applied_index,
@@ -19,7 +19,7 @@ const COLUMNS = {
   "What if": (it) => h("a", { href: withParams({ lose: it.node }) }, `controller ${it.node} fails`),
 };
 
-export function controllersPage({ cluster, alarms }) {
+export function replicasPage({ cluster, alarms }) {
   const { lose } = route().params;
   return [
     heading("Controllers", cluster.has_quorum ? ["ok", "quorum"] : ["critical", "no quorum"]),

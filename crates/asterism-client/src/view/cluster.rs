@@ -84,7 +84,7 @@ impl From<v1::Controller> for ControllerView {
 pub const CONTROLLER_SUMMARY: [&str; 5] = ["CONTROLLER", "ROLE", "APPLIED", "LAG", "ADDRESS"];
 
 impl ControllerView {
-    /// Its row under [`REPLICA_SUMMARY`].
+    /// Its row under [`CONTROLLER_SUMMARY`].
     pub fn summary(&self) -> [String; 5] {
         let node = self.node.to_string();
         let address = self.address.clone();

@@ -13,6 +13,7 @@ pub(crate) mod imports;
 mod lane;
 mod leftovers;
 mod settling;
+mod taken_bridges;
 mod target;
 
 pub use backlog::Backlog;
@@ -21,4 +22,5 @@ pub use difference::{Obstacle, PoolDifference, difference, down};
 pub(crate) use extension::extension;
 pub use lane::{PoolLane, PoolSession};
 pub use leftovers::{Leftover, RemovalBlocker, UnservedVms, leftovers};
+pub use taken_bridges::network_on_taken_bridge;
 pub use target::pool_target;

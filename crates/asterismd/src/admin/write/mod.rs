@@ -10,7 +10,8 @@ mod tunnel_secret;
 use std::sync::{Arc, OnceLock};
 
 use asterism_api::{ApiError, FieldError, Reason, convert, labels, v1};
-use asterism_model::{Caller, NetworkSpec, NetworkState, Operation, RequestId};
+use asterism_model::{Caller, NetworkSpec, NetworkState, Operation, RequestId, bridge_name};
+use asterism_planner::pools::network_on_taken_bridge;
 use tokio::{
     sync::{Mutex, watch},
     time::Instant,
@@ -90,6 +91,7 @@ impl Writer {
         self.check_move(draft.operation)?;
         let warnings = [self.check_gateways(draft)?, self.check_firewalls(draft)?].concat();
         self.require_free_key(draft.operation)?;
+        self.require_free_bridges(draft)?;
         self.require_distinct_hosts(draft).await?;
         Ok(warnings)
     }
@@ -124,6 +126,24 @@ impl Writer {
                     tunnel.name
                 );
                 return Err(FieldError::new("vni", problem).into());
+            }
+        }
+        Ok(())
+    }
+
+    fn require_free_bridges(&self, draft: &Draft<'_>) -> Result<(), ApiError> {
+        let shown = self.view.borrow().clone();
+        for (pool, picture) in shown.leading.iter().flat_map(|leading| leading.pool_pictures()) {
+            if let Some(network) =
+                network_on_taken_bridge(&draft.state, || draft.next().ok(), (pool, picture))
+            {
+                let (bridge, pool) = (bridge_name(network.id), draft.state.pool_label(pool));
+                let problem = format_args!(
+                    "{} needs bridge {bridge}, which another network of pool {pool} has; move that network's VMs, \
+                     and delete it. `xe network-list bridge={bridge}` shows it",
+                    network.name
+                );
+                return Err(FieldError::new("pools", problem).into());
             }
         }
         Ok(())

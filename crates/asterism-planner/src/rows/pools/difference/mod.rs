@@ -17,7 +17,10 @@ use asterism_model::{
     UNINSTALL_AUTHORITY, XapiUuid,
 };
 
-use super::leftovers::{Leftover, RemovalBlocker, UnservedVms, is_live, leftovers};
+use super::{
+    leftovers::{Leftover, RemovalBlocker, UnservedVms, is_live, leftovers},
+    taken_bridges::taken_bridges,
+};
 
 /// The result of comparing a pool with its target: the necessary XAPI calls in order, and the obstacles.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -68,8 +71,12 @@ pub enum Obstacle {
         hosts_are_down(.down)
     )]
     NotCopied { silent: Vec<XapiUuid>, down: Vec<XapiUuid> },
-    #[error("network {network}: another network of the pool has bridge {bridge}")]
-    BridgeTaken { network: String, bridge: String },
+    #[error(
+        "network {network}: another network of the pool has bridge {bridge}. Move its VMs, and delete it. If it \
+         is this network, run `xe network-param-set uuid=$(xe network-list bridge={bridge} --minimal) \
+         other-config:asterism-network={key}`"
+    )]
+    BridgeTaken { network: String, bridge: String, key: String },
     #[error(
         "network {network}: the pool's network has bridge {found} instead of {bridge}. If an import has \
          made it, run `asterctl upgrade finalize`. If it is on a NIC or VLAN, remove its key `asterism-network`"
@@ -187,11 +194,12 @@ pub fn difference(state: &NetworkState, target: &PoolTarget, observed: &Observed
             has_no_tunnels: found.is_none_or(|(_, network)| network.tunnels.is_empty()),
         }
     });
+    let taken = taken_bridges(observed, target.cluster);
     for (id, wanted) in queue {
         match ours.remove(id).as_deref() {
             None | Some([]) => match &wanted.adoption {
                 Some(adoption) => differ.mark(*id, wanted, adoption),
-                None => differ.create(*id, wanted),
+                None => differ.create(*id, wanted, taken.contains(id)),
             },
             Some([(reference, _)]) if wanted.adoption.is_some_and(|it| it.is_releasing) => {
                 differ.found.calls.push(PoolCall::UnmarkNetwork { network: (*reference).clone() });
@@ -238,19 +246,15 @@ impl PoolDiffer<'_> {
         }
     }
 
-    fn create(&mut self, network: NetworkId, wanted: &TargetPoolNetwork) {
+    fn create(&mut self, network: NetworkId, wanted: &TargetPoolNetwork, is_bridge_taken: bool) {
         // The target may still have the bridge of an imported network that is gone.
         let bridge = asterism_model::bridge_name(network);
-        if self.observed.foreign_bridges.contains(&bridge) {
-            let network = wanted.label.clone();
-            return self.found.obstacles.push(Obstacle::BridgeTaken { network, bridge });
+        let (key, label) = (PoolNetworkKey { cluster: self.target.cluster, network }, wanted.label.clone());
+        if is_bridge_taken {
+            self.found.obstacles.push(Obstacle::BridgeTaken { network: label, bridge, key: key.to_string() });
+        } else {
+            self.found.calls.push(PoolCall::CreateNetwork { key, label, bridge, mtu: wanted.mtu });
         }
-        self.found.calls.push(PoolCall::CreateNetwork {
-            key: PoolNetworkKey { cluster: self.target.cluster, network },
-            label: wanted.label.clone(),
-            bridge,
-            mtu: wanted.mtu,
-        });
     }
 
     /// Adopts a network of the pool, which needs only our key on it.

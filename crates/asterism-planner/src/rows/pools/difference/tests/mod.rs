@@ -319,7 +319,7 @@ fn obstacles_are_reported() {
         create network m with bridge ast2
         ! the pool trusts the certificates of another SDN controller: its `sdn-controller-ca.pem` is not this cluster's. Xen Orchestra's plugin sdn-controller installs one wherever it is loaded. Unless that controller must keep managing private networks here, run `xe pool-uninstall-ca-certificate name=sdn-controller-ca.pem`
         ! the pool's hosts connect to an SDN controller at 10.9.9.9 (ssl) instead of listening: forget it with `xe sdn-controller-forget`
-        ! network n: another network of the pool has bridge ast1
+        ! network n: another network of the pool has bridge ast1. Move its VMs, and delete it. If it is this network, run `xe network-param-set uuid=$(xe network-list bridge=ast1 --minimal) other-config:asterism-network=0000000000000000000000000000a57e/1`
         3 calls in all
     "#]]);
 }

@@ -86,6 +86,17 @@ impl Netns {
             .map(drop)
     }
 
+    /// Writes a kernel setting, given by its path below `/proc/sys/net`.
+    ///
+    /// # Errors
+    /// When the kernel lacks the setting, or refuses the value.
+    pub fn set(&self, setting: &str, value: &str) -> Result<()> {
+        let written = self.enter(|| std::fs::write(Path::new("/proc/sys/net").join(setting), value));
+        written
+            .flatten()
+            .map_err(|source| LabError::io(format!("setting {setting} in {}", self.name), source))
+    }
+
     /// Whether an interface of this name exists inside.
     pub fn has_interface(&self, interface: &str) -> bool {
         // /sys is that of another namespace; /proc/thread-self/net follows the thread.

@@ -227,10 +227,7 @@ pub(super) fn leave_to_the_switch(netns: &Netns, nic: &str) -> Result<()> {
     );
     Tool::new("nft").args(["-f", "-"]).inside(netns).input(rules).run("leaving a NIC to the switch")?;
     // VM ports are the switch's too: the kernel must not answer a VM's ARP with an address of the host.
-    netns
-        .enter(|| fs::write("/proc/sys/net/ipv4/conf/all/arp_ignore", "1"))
-        .and_then(|written| written)
-        .map_err(|source| LabError::io("keeping the kernel from answering ARP", source))
+    netns.set("ipv4/conf/all/arp_ignore", "1")
 }
 
 /// The version that `ovs-ctl` writes into the root row of a host when it starts the switch.

@@ -13,7 +13,6 @@ mod vsctl;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs,
     net::{Ipv4Addr, TcpStream},
     path::{Path, PathBuf},
     time::Duration,
@@ -260,9 +259,7 @@ impl Host {
     pub(crate) fn add_address(&mut self, address: Ipv4Addr) -> Result<()> {
         self.addresses.insert(address);
         // As under systemd, secondary addresses stay when the primary one is removed.
-        let file = "/proc/sys/net/ipv4/conf/all/promote_secondaries";
-        let written = self.netns.enter(|| fs::write(file, "1")).and_then(|written| written);
-        written.map_err(|source| LabError::io("enabling promote_secondaries", source))?;
+        self.netns.set("ipv4/conf/all/promote_secondaries", "1")?;
         let line = format!("addr replace {address}/{PREFIX} dev {TRANSPORT_BRIDGE}\n");
         self.netns.ip("adding a transport address", line)
     }

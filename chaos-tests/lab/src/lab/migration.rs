@@ -117,7 +117,7 @@ impl Lab {
     }
 
     /// Migrates a VM from one XAPI pool to another, as `xe vm-migrate` does with the map of `asterctl pool
-    /// vif-map`.
+    /// vif-map`. At the end, both pools say for a second that it runs.
     ///
     /// # Errors
     /// When one of the pools has no XAPI, an interface has no network there, or the migration fails.
@@ -125,7 +125,8 @@ impl Lab {
         let from = self.vm(name)?.host();
         let words = ["pool", "vif-map", name, "--from", &from.pool_name(), "--to", &to.pool_name()];
         let networks = self.ask_json::<VifMap>(&words)?.map;
-        let migrating = self.begin(name, to, Migration::QUICK, Some(networks))?;
+        let course = Migration { linger: Duration::from_secs(1), ..Migration::QUICK };
+        let migrating = self.begin(name, to, course, Some(networks))?;
         self.complete(migrating).map(drop)
     }
 

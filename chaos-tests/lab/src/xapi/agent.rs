@@ -60,6 +60,10 @@ struct HostHandle {
 
 impl LabAgent {
     pub fn learn(&self, host: &Host) -> Result<()> {
+        // As on XCP-ng, each interface accepts packets for any address of the host.
+        ["all", "default"]
+            .iter()
+            .try_for_each(|it| host.netns().set(&format!("ipv4/conf/{it}/rp_filter"), "0"))?;
         let handle = HostHandle {
             name: host.name(),
             netns: host.netns().clone(),
@@ -142,6 +146,15 @@ impl HostHandle {
         tool.args(line.split_whitespace()).run(format!("ovs-vsctl in {}", self.netns.name()))
     }
 
+    /// XAPI sets a bridge's own interface up, so it has a link-local address if the host has IPv6. The switch
+    /// takes over a tap device that exists, and nothing has to wait for it then.
+    fn set_up(&self, bridge: &str) -> Result<()> {
+        if self.netns.has_interface(bridge) {
+            return Ok(());
+        }
+        self.netns.ip("setting a bridge up", format!("tuntap add {bridge} mode tap\nlink set {bridge} up\n"))
+    }
+
     /// Configures the listener like `openvswitch-config-update`, which resets the switch each time, and
     /// then restores the fail mode of the pool's own bridges.
     fn listen(&self, authority: Option<&str>) -> Result<()> {
@@ -202,13 +215,14 @@ impl HostAgent for LabAgent {
             }
             // Other bonds and VLANs exist only in the pool's database.
             BridgeKind::Uplink { .. } | BridgeKind::Vlan { .. } => Ok(String::new()),
-            BridgeKind::Tunnel | BridgeKind::Internal => self.vsctl(
-                host,
-                &format!(
+            BridgeKind::Tunnel | BridgeKind::Internal => {
+                self.handle(host)?.set_up(name).map_err(|error| AgentError(error.chain()))?;
+                let line = format!(
                     "--may-exist add-br {name} -- set Bridge {name} datapath_type=netdev fail_mode={fail_mode} \
                      other_config:hwaddr={hwaddr} -- {mark} -- set Interface {name} mtu_request={mtu}"
-                ),
-            ),
+                );
+                self.vsctl(host, &line)
+            }
         }
         .map(drop)
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Call, pif, void};
+use super::{Call, pif, sdn_controller, void};
 use crate::{
     failure::{Answer, Failure},
     pool::Pool,
@@ -107,8 +107,12 @@ fn migrate_receive(call: &Call<'_>, host: &str) -> Value {
     })
 }
 
-/// Simulated hosts have no plugins.
+/// Simulated hosts have only the plugin that configures their switch.
 fn call_plugin(call: &Call<'_>) -> Answer {
     call.pool.host(call.text(0))?;
-    Err(Failure::new("XENAPI_MISSING_PLUGIN", [call.text(1)]))
+    if (call.text(1), call.text(2)) != ("openvswitch-config-update", "update") {
+        return Err(Failure::new("XENAPI_MISSING_PLUGIN", [call.text(1)]));
+    }
+    sdn_controller::notify_host(call.pool, call.text(0));
+    Ok(Value::text(""))
 }

@@ -43,7 +43,7 @@ fn rules_hold_for_ipv6_broadcasts_dhcp_and_declared_addresses_in_a_mesh() {
         let change = |words: &str| guarded.change(words).and_then(|()| guarded.lab.wait_for_revalidation());
         let ipv6 = |number| Ipv6Addr::new(0xfd07, 0, 0, 0, 0, 0, 0, number);
         for (vm, number) in [(&web, 1), (&db, 3)] {
-            vm.enter(|| std::fs::write("/proc/sys/net/ipv6/conf/eth0/disable_ipv6", "0")).unwrap().unwrap();
+            vm.set("ipv6/conf/eth0/disable_ipv6", "0")?;
             vm.ip("adding an address", format!("address add {}/64 dev eth0 nodad\n", ipv6(number)))?;
         }
         assert!(web.connect(&db, (ipv6(3), SQL).into(), PATIENCE)?.is_some());

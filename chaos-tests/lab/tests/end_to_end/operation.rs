@@ -254,19 +254,21 @@ fn update_hosts(site: &mut Site) -> Result<()> {
             let (host, other) = (HostName::new(pool, number), HostName::new(pool, 3 - number));
             let guests: Vec<String> =
                 site.lab.vms().filter(|vm| vm.host() == host).map(|vm| vm.name().to_owned()).collect();
-            let moved = guests.clone();
-            let is_guest = move |flow: &Flow| moved.contains(&flow.from) || moved.contains(&flow.to);
+            let is_guest = |flow: &Flow| guests.contains(&flow.from) || guests.contains(&flow.to);
             let (xapi, mark) = (site.pool(pool)?, site.probe.mark());
             call(&xapi, "host.disable", vec![Value::text(xapi.host(&host.host_name()))]);
             guests.iter().try_for_each(|vm| site.lab.move_vm(vm, other))?;
             wait_until_idle(&site.lab, host)?;
             stage::assert_gaps_below(stage::SILENT_MOVE_GAP, &site.probe, mark, |flow| !is_guest(flow))?;
-            site.step(&format!("{host} is updated"), is_guest, |site| {
+            site.step(&format!("{host} reboots"), no_pair, |site| {
                 site.lab.reboot_host(host)?;
-                let whole = Objects { networks: 2, tunnels: 4, active: 4, plugged: 4, controllers: 1 };
-                whole.wait(&site.lab, pool)?;
-                guests.iter().try_for_each(|vm| site.lab.move_vm(vm, host))
+                Objects { networks: 2, tunnels: 4, active: 4, plugged: 4, controllers: 1 }
+                    .wait(&site.lab, pool)
             })?;
+            // Each port that comes or goes can cost a `DEVICE_CHANGE_GAP`. In one step, these would add up.
+            for vm in &guests {
+                site.step(&format!("{vm} returns"), of(vm), |site| site.lab.move_vm(vm, host))?;
+            }
         }
     }
     Ok(())

@@ -39,4 +39,14 @@ test!(tags_choose_members_and_other_flows_refuse_a_firewall_or_are_reported, |se
     says("firewall show blue -o yaml", unmatched, false).await;
     pool.edit(|database| database.set("VM", &vm, "tags", Value::texts(["web"])));
     says("firewall show blue -o yaml", unmatched, true).await;
+
+    until_true("the VM starts", || pool.start_vm("web1", "h1").is_ok()).await;
+    pool.edit(|database| database.set("VIF", &vif, "locking_mode", Value::text("locked")));
+    let remedy = "until you run `xe vif-unplug` and `xe vif-plug`";
+    says("firewall set blue --mode off --dry-run", remedy, true).await;
+    setup.ok("firewall set blue --mode off --yes --wait committed");
+    for method in ["VIF.unplug", "VIF.plug"] {
+        pool.call(method, vec![Value::text(&vif)]).unwrap();
+    }
+    says("verify", "are locked", false).await;
 });

@@ -226,3 +226,26 @@ fn an_adopted_network_gets_a_firewall_and_is_released_without_it() {
         probe.wait_until_calm(probe.mark(), stage::CALM, PATIENCE, |_| true).map(drop)
     });
 }
+
+#[test]
+fn an_adopted_network_that_its_pool_has_lost_is_deleted() {
+    end_to_end!(|| {
+        let lab = Lab::builder().pools(2).xapi_pools(2).hosts(2).controllers(1).build()?;
+        make_as_plugin(&lab)?;
+        lab.bootstrap_cluster()?;
+        stage::wait_for_text(&lab, "adopt --pool p1 --pool p2", "adopted as")?;
+        lab.ctl("adopt --pool p1 --pool p2 --yes --wait verified")?;
+        let xapi = lab.xapi(2)?.simulator();
+        // The leader may replace a tunnel while the others are destroyed.
+        wait::until("the network is destroyed", PATIENCE, || {
+            xapi.destroy_network(LABEL).map_err(|failure| failure.to_string())
+        })?;
+        stage::wait_for_text(
+            &lab,
+            "check pools",
+            "no longer exists in the pool; see `asterctl network delete`",
+        )?;
+        lab.ctl("network delete blue --yes")?;
+        stage::wait_for_output(&lab, "check pools", 0, "").map(drop)
+    });
+}

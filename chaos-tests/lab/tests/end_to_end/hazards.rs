@@ -141,7 +141,9 @@ fn a_second_tunnel_a_lost_listener_and_a_locked_pif_are_named_with_their_remedie
 
         switch.run("del-manager")?;
         wait_for_output(&lab, "doctor", WARNING, "plugin=openvswitch-config-update fn=update")?;
-        xapi.restart_toolstack("h2");
+        let plugin = [xapi.host("h2").as_str(), "openvswitch-config-update", "update"].map(Value::text);
+        xapi.call("host.call_plugin", [plugin.into(), vec![Value::Map(Vec::new())]].concat()).unwrap();
+        stage::wait_until_verified(&lab)?;
 
         let pif = xapi.pif("h1", "blue");
         let lock =

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use asterism_lab::{HostName, wait};
-use asterism_xapi_sim::{Effect, Failure, Fault, ImportOptions};
+use asterism_xapi_sim::{Effect, Failure, Fault, ImportOptions, Value};
 
 use super::stage::{self, CALM, PATIENCE, end_to_end};
-use super::xapi::{BLUE, Objects, cluster};
+use super::xapi::{BLUE, Objects, call, cluster};
 
 /// XAPI would delete the interfaces of halted VMs with their network.
 #[test]
@@ -133,6 +133,48 @@ fn restored_vms_reach_the_others_with_their_addresses_and_rules_after_the_printe
         for (network, _) in kinds {
             lab.wait_for_ping(&format!("{network}-web"), &format!("{network}-db"), PATIENCE)?;
         }
+        stage::wait_until_verified(&lab)
+    });
+}
+
+#[test]
+fn a_reverted_vm_keeps_its_address_and_a_clone_gets_another() {
+    end_to_end!(|| {
+        let (mut lab, host) = (stage::xapi_cluster(1, 1, 1)?, HostName::new(1, 2));
+        stage::create(&lab, BLUE, "--subnet 192.168.7.0/24")?;
+        lab.add_new_guest("web", host, BLUE)?;
+        let (xapi, lease) = (lab.xapi(1)?.simulator().clone(), lab.start_dhcp("web")?);
+        let interfaces = || xapi.database().texts("VM", &xapi.vm("web"), "VIFs");
+        let (web, had) = (Value::text(xapi.vm("web")), interfaces());
+
+        let snapshot = call(&xapi, "VM.snapshot", vec![web.clone(), Value::text("before")]);
+        call(&xapi, "VM.revert", vec![snapshot]);
+        assert!(interfaces().len() == 1 && interfaces() != had);
+        call(&xapi, "VM.clone", vec![web, Value::text("clone")]);
+        lab.add_new_guest("clone", HostName::new(1, 1), BLUE)?;
+        assert_ne!(lab.start_dhcp("clone")?, lease);
+        lab.replug_vms(host)?;
+        assert_eq!(lab.start_dhcp("web")?, lease);
+        lab.wait_for_ping("clone", "web", PATIENCE).map(drop)
+    });
+}
+
+#[test]
+fn the_tunnels_of_a_removed_pool_count_as_open_until_its_dead_host_is_forgotten() {
+    end_to_end!(|| {
+        let mut lab = stage::xapi_cluster(2, 1, 1)?;
+        stage::create(&lab, BLUE, "")?;
+        let xapi = lab.xapi(1)?.simulator().clone();
+        xapi.shut_down_host("h2");
+        lab.kill_host(HostName::new(1, 2))?;
+        lab.ctl("network update blue --remove-pool p1 --wait committed")?;
+        let host = xapi.host("h2");
+        let remedy = format!("xe host-forget uuid={}", xapi.database().text("host", &host, "uuid"));
+        stage::wait_for_text(&lab, "verify", &remedy)?;
+        call(&xapi, "host.destroy", vec![Value::text(host)]);
+        // The leader would remove it after a minute.
+        stage::wait_for_text(&lab, "verify", "asterctl host remove p1/h2 --force")?;
+        lab.ctl("host remove p1/h2 --force")?;
         stage::wait_until_verified(&lab)
     });
 }

@@ -3,7 +3,7 @@
 mod addresses;
 mod renewal;
 mod succession;
-mod upgrade;
+pub mod upgrade;
 
 use std::{fs, path::Path, process::Command, sync::Arc};
 

@@ -2,7 +2,7 @@
 //! commit's program left it, and the last index and digest that it reported.
 //! `chaos-tests/releases/record-data.sh` adds one.
 
-use std::{env, fs, path::Path, process::Command, sync::Arc};
+use std::{env, fs, path::Path, process::Command, sync::Arc, thread};
 
 use asterism_api::v1::{self, change_members_request::Change};
 use asterism_model::{FeatureLevel, stored};
@@ -12,22 +12,17 @@ use asterismd::{Config, commands::startup::Startup};
 
 use super::{add, change, voters_are};
 
+const RELEASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/members/releases");
+pub const LAST_RELEASE: &str = "9bd5b8d";
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_data_of_each_release_opens_and_a_new_controller_joins_it() {
-    // The data names hosts. In its own network namespace, the leader sends nothing to their addresses.
-    if env::var_os("IS_ISOLATED").is_none() {
-        let mut again = Command::new("unshare");
-        again.args(["--map-root-user", "--net", "sh", "-c", r#"ip link set lo up && exec "$@""#, "-"]);
-        again.arg(env::current_exe().unwrap()).arg("members::upgrade::").env("IS_ISOLATED", "1");
-        let output = again.output().unwrap();
-        let said = String::from_utf8_lossy(&output.stdout);
-        return assert!(said.contains("ok. 1 passed"), "{said}");
+    if !is_isolated() {
+        return;
     }
-    let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/members/releases");
-    for release in fs::read_dir(releases).unwrap().map(|entry| entry.unwrap().path()) {
+    for release in fs::read_dir(RELEASES).unwrap().map(|entry| entry.unwrap().path()) {
         eprintln!("opening {}", release.display());
-        let mut nodes = Cluster::prepare(&[1, 2], "");
-        unpack(&release.join("data.tar.gz"), &nodes.data_dir(1));
+        let mut nodes = with_data_of(&release, &[1, 2], "");
         // The digest of the oldest data is not known.
         if !release.ends_with("before-levels") {
             check_digest(&nodes, &fs::read_to_string(release.join("digest")).unwrap()).await;
@@ -36,9 +31,28 @@ async fn the_data_of_each_release_opens_and_a_new_controller_joins_it() {
     }
 }
 
-fn unpack(archive: &Path, dir: &Path) {
-    fs::create_dir(dir).unwrap();
+/// Whether the test runs in a network namespace of its own. If not, this runs it again in one. The data of
+/// the releases names hosts, and a leader must send nothing to their addresses.
+pub fn is_isolated() -> bool {
+    if env::var_os("IS_ISOLATED").is_some() {
+        return true;
+    }
+    let mut again = Command::new("unshare");
+    again.args(["--map-root-user", "--net", "sh", "-c", r#"ip link set lo up && exec "$@""#, "-"]);
+    again.arg(env::current_exe().unwrap()).arg(thread::current().name().unwrap()).env("IS_ISOLATED", "1");
+    let output = again.output().unwrap();
+    let said = String::from_utf8_lossy(&output.stdout);
+    assert!(said.contains("ok. 1 passed"), "{said}");
+    false
+}
+
+/// As [`Cluster::prepare`], with the data of a release for controller 1.
+pub fn with_data_of(release: impl AsRef<Path>, nodes: &[u64], more: &str) -> Cluster {
+    let cluster = Cluster::prepare(nodes, more);
+    let (archive, dir) = (Path::new(RELEASES).join(release).join("data.tar.gz"), cluster.data_dir(1));
+    fs::create_dir(&dir).unwrap();
     assert!(Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(dir).status().unwrap().success());
+    cluster
 }
 
 /// Replays the log without the rest of the controller, which would add entries.

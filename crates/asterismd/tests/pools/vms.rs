@@ -6,7 +6,7 @@ use asterism_api::v1;
 use asterism_model::{
     Name, NetworkChange, NetworkSpec, Operation, PoolAttachmentSpec, Resilience, SettingsChange,
 };
-use asterism_xapi_sim::{ImportOptions, Simulator};
+use asterism_xapi_sim::{ImportOptions, Simulator, Value};
 
 use super::{Cluster, pool, start, until_true};
 
@@ -167,7 +167,7 @@ async fn a_deleted_network_goes_when_no_vm_has_an_interface_on_it() {
     };
     controller.pool_where("xcp", "the pool says why it stays", is_reported).await;
 
-    pool.call("VM.destroy", vec![asterism_xapi_sim::Value::text(pool.vm("halted"))]).unwrap();
+    pool.call("VM.destroy", vec![Value::text(pool.vm("halted"))]).unwrap();
     until_true("the network goes with its last VM", || !is_there("blue")).await;
 
     // A backup brings its network along.

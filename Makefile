@@ -88,11 +88,13 @@ test-all: test ## run these three, all cases of the properties, the slow tests a
 	@.ci/setup.sh $(EXTERNAL) $(LINTERS)
 	$(QUICK_BUILD) PROPTEST_CASES= .ci/test.sh --rest
 
-soak: build ## search for new faults with fresh seeds and long chaos: an hour; SECONDS=N sets the time of its two longest parts
+soak: build ## search for new faults with fresh seeds and long chaos, and try the benchmarks: over an hour; SECONDS=N sets the time of its two longest parts
 	seed=$$(date +%s) && echo "PROPTEST_RNG_SEED=$$seed" && PROPTEST_RNG_SEED=$$seed PROPTEST_CASES=1000 .ci/test.sh --quick
 	cargo run --release --bin asterism-chaos -- sim --fresh $(or $(SECONDS),1200)
 	seed=$$(date +%s) && cargo run --release --bin asterism-chaos -- protocol --seeds $$seed..$$((seed + 200))
 	cargo run --release --bin asterism-chaos -- run --for $(or $(SECONDS),1200)
+	@.ci/setup.sh $(EXTERNAL)
+	.ci/test.sh --benchmarks
 
 upgrade-test: ## test a rolling upgrade from the last release, or FROM=COMMIT, and a rollback, while VMs send traffic
 	@.ci/setup.sh dpkg-dev

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # Runs tests, in the same way with and without CI. A test without a verdict says why, and fails if CI is set.
 #
-#   test.sh             pure tests, components, and the basic tests on real switches; any load is fine
-#   test.sh --quick     the same without real switches
-#   test.sh --lab       the other tests of the laboratory, which judge times and duplicates
-#   test.sh --external  the tests that need other software, and a short run of the benchmarks
-#   test.sh --rest      all that the first form leaves out: those two, all cases of the properties, the slow
-#                       tests, the upgrade, and lint
+#   test.sh               pure tests, components, and the basic tests on real switches; any load is fine
+#   test.sh --quick       the same without real switches
+#   test.sh --lab         the other tests of the laboratory, which judge times and duplicates
+#   test.sh --external    the tests that need other software
+#   test.sh --rest        all tests that the first form leaves out: those two, all cases of the properties, the slow
+#                         tests, the upgrade, and lint
+#   test.sh --benchmarks  a short run of most benchmarks, which shows only that they still work
 #
 # This script selects the tests. .config/nextest.toml says how many of them run at once.
 set -euo pipefail
@@ -39,9 +40,10 @@ main() {
         "") build; tests "pure tests, components and features" "($basic | not $laboratory) - $slow - $external" ;;
         --quick) build; tests "pure tests and components" "not ($laboratory | $slow | $external)" ;;
         --lab) build; timed "$laboratory - $basic - $external" ;;
-        --external) build; build_benchmarks; timed "$external"; scripts; kernel ;;
+        --external) build; timed "$external"; scripts; kernel ;;
         --rest) rest ;;
-        *) echo "test.sh: unknown argument \`$*\`; expected --quick, --lab, --external, --rest or none" >&2; exit 2 ;;
+        --benchmarks) benchmarks ;;
+        *) echo "test.sh: unknown argument \`$*\`; expected --quick, --lab, --external, --rest, --benchmarks or none" >&2; exit 2 ;;
     esac
     wait
     echo "== done in $SECONDS s"
@@ -63,8 +65,8 @@ rest() {
     # The emulator has one thread. With a smaller share of the idle time, it would end last, and alone.
     when_idle after $compiling compute &
     timed "($laboratory | $external | $slow) - $basic - $computing"
-    wait $compiling
     scripts
+    wait $compiling
     # It allows no loss, so no other laboratory runs beside it.
     ASTERISM_BIN_DIR=$programs check chaos-tests/releases/upgrade-test.sh
 }
@@ -74,12 +76,13 @@ rest() {
 optimise() {
     unset RUSTC_WORKSPACE_WRAPPER
     cargo build --workspace --bins --examples --locked
-    list=optimised build --test={model,planner,simulation,chaos}
+    list=optimised build --test={model,planner,simulation}
 }
 
+# The simulations have no properties, so `make test` leaves only their slow tests.
 compute() {
-    list=optimised tests "properties and long simulations" 'not (binary(=chaos) & test(/^process::/))'
-    tests "properties in unit tests" "$computing - kind(test)"
+    list=optimised tests "properties and long simulations" "not binary(=simulation) | $slow"
+    tests "properties in unit tests, and the protocol" "$computing & (not kind(test) | binary(=chaos) & $slow)"
 }
 
 when_idle() {
@@ -94,7 +97,6 @@ after() {
 }
 
 compile() {
-    build_benchmarks
     check chaos-tests/releases/older.sh
     check .ci/lint.sh
 }
@@ -115,39 +117,29 @@ timed() {
     chrt --other --pid 0 $$
 }
 
-# The scripts and benchmarks mostly wait, so four of them run at once, as laboratories do.
+# The scripts mostly wait, so four of them run at once, as laboratories do.
 scripts() {
-    local running=() lab_tests
+    local running=() lab_tests release
     check chaos-tests/xen-orchestra/run.sh &
     running+=($!)
-    benchmarks_of_crates &
-    running+=($!)
-    benchmarks_of_laboratory &
-    running+=($!)
-    check chaos-tests/releases/system-files.sh
     # An older and a newer Open vSwitch than that of Debian 12.
     lab_tests=$(jq -er '."rust-binaries"."asterism-lab::lab"."binary-path"' "$logs/built")
-    ASTERISM_LAB_TESTS=$lab_tests check chaos-tests/lab/open-vswitch.sh bullseye centers::
-    ASTERISM_LAB_TESTS=$lab_tests check chaos-tests/lab/open-vswitch.sh trixie centers::
+    for release in bullseye trixie; do
+        ASTERISM_LAB_TESTS=$lab_tests check chaos-tests/lab/open-vswitch.sh $release centers:: &
+        running+=($!)
+    done
+    check chaos-tests/releases/system-files.sh
     wait "${running[@]}"
 }
 
-build_benchmarks() {
-    # shellcheck disable=SC2016
-    title="building the benchmarks" check sh -c '"$@" >"$0"' "$logs/benches" \
-        cargo build --workspace --bins --bench={cost,scale,waits,web} --locked --message-format json-render-diagnostics
-}
-
-# The affordable benchmarks run for a moment. Their figures are not judged.
-benchmarks_of_crates() {
+benchmarks() {
+    local lab=$programs/asterism-lab
+    cargo build --workspace --bins --bench={cost,scale,waits,web} --locked --message-format json-render-diagnostics \
+        >"$logs/benches"
     benchmark cost --seconds 1 --clients 1 --kills 1 --out "$logs/cost"
     benchmark scale
     benchmark waits
     benchmark web
-}
-
-benchmarks_of_laboratory() {
-    local lab=$programs/asterism-lab
     check "$lab" scale --pools 2 --hosts 2 --steady 5
     check "$lab" shapes idle --hosts 6 --rounds 1
     check "$lab" shapes traffic --rounds 1
@@ -180,15 +172,16 @@ tests() {
 
 # Runs a command whose failure is reported at the end. Commands in the background print when they have ended.
 check() {
-    local title=${title:-$*} log=$logs/$BASHPID start=$SECONDS status=0
+    local title=${title:-$*} log=$logs/$BASHPID status=0
+    local TIMEFORMAT="%0R s; processor time: %0U s, and %0S s in the kernel"
     if [ $BASHPID = $$ ]; then
         echo "== $title"
-        timeout --foreground 2h "$@" 2>&1 | tee "$log" || status=$?
+        { time timeout --foreground 2h "$@" 2>&1 | tee "$log" || status=$?; } 2>"$log.time"
     else
-        timeout --foreground 2h "$@" >"$log" 2>&1 || status=$?
+        { time timeout --foreground 2h "$@" >"$log" 2>&1 || status=$?; } 2>"$log.time"
         echo "== in the background: $title"$'\n'"$(<"$log")"
     fi
-    echo "== $title took $((SECONDS - start)) s"
+    echo "== $title ended after $SECONDS s with status $status, and took $(<"$log.time")"
     grep -oE '[0-9]+ tests? run: [0-9]+ passed' "$log" >>"$logs/results" || true
     if [ $status -ne 0 ]; then
         echo "== FAILED: $title"

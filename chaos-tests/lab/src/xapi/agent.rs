@@ -149,10 +149,10 @@ impl HostHandle {
     /// XAPI sets a bridge's own interface up, so it has a link-local address if the host has IPv6. The switch
     /// takes over a tap device that exists, and nothing has to wait for it then.
     fn set_up(&self, bridge: &str) -> Result<()> {
-        if self.netns.has_interface(bridge) {
-            return Ok(());
-        }
-        self.netns.ip("setting a bridge up", format!("tuntap add {bridge} mode tap\nlink set {bridge} up\n"))
+        let lines = format!("tuntap add {bridge} mode tap\nlink set {bridge} up\n");
+        let made = self.netns.ip("setting a bridge up", lines);
+        // An earlier plug has made it, or a concurrent one.
+        if self.netns.has_interface(bridge) { Ok(()) } else { made }
     }
 
     /// Configures the listener like `openvswitch-config-update`, which resets the switch each time, and

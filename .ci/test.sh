@@ -53,7 +53,7 @@ main() {
     [ ! -s "$logs/failed" ]
 }
 
-# Tests with real timers leave half of the processors idle. Work without timers gets only that part.
+# Work without timers gets only the time that the tests with real timers leave.
 rest() {
     local compiling
     build

@@ -2,8 +2,12 @@
 
 use asterism_api::v1::{self, check_pool_request::Subject};
 use asterism_model::{ClusterId, Mode, NetworkChange, Operation, POOL_NETWORK_KEY, SettingsChange};
-use asterism_rig::pool::{ETH1, SETTINGS};
+use asterism_rig::pool::{ETH1, PASSWORD, SETTINGS, access, first_use};
 use asterism_xapi_sim::{Effect, Failure, Fault, ImportOptions, Simulator, Value};
+use tokio::{
+    io::copy_bidirectional,
+    net::{TcpListener, TcpStream},
+};
 
 use super::{Cluster, create_network, installed, over, pool, tunnels, until_true, with_pool};
 use crate::members::upgrade::{LAST_RELEASE, is_isolated, with_data_of};
@@ -303,4 +307,32 @@ async fn an_imported_network_is_connected_when_the_upgrade_is_finalized() {
     until_advised(&mut controller, "asterctl upgrade finalize").await;
     controller.call(v1::FinalizeUpgradeRequest {}).await.unwrap();
     until_true("the hosts have the imported network", || tunnels(&pool, "restored").len() == 2).await;
+}
+
+/// A simulated host can't move its listener, so a relay stands for the former address.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_former_address_of_the_pool_is_replaced() {
+    let pool = pool(114, 1);
+    let (url, mut controller) = (pool.url("h1"), super::start().await);
+    let master = url.trim_start_matches("https://").to_owned();
+    let former = master.replace("127.0.114.1:", "127.0.114.9:");
+    let relay = TcpListener::bind(&former).await.unwrap();
+    tokio::spawn(async move {
+        while let Ok((mut caller, _)) = relay.accept().await {
+            let mut host = TcpStream::connect(&master).await.unwrap();
+            tokio::spawn(async move { copy_bidirectional(&mut caller, &mut host).await });
+        }
+    });
+    controller.call(super::add(access(&format!("https://{former}"), PASSWORD, first_use()))).await.unwrap();
+    let remedy = format!("asterctl pool update xcp --xapi {url} --password");
+    let is_advised = |xapi: &v1::XapiPool| format!("{:?}", xapi.status).contains(&remedy);
+    controller.pool_where("xcp", &remedy, is_advised).await;
+    let access = Some(access(&url, PASSWORD, first_use()));
+    controller
+        .call(v1::ChangeXapiAccessRequest { request_id: None, pool: "xcp".into(), access })
+        .await
+        .unwrap();
+    controller
+        .pool_where("xcp", "the note is gone", |xapi| !format!("{xapi:?}").contains("pool update"))
+        .await;
 }

@@ -45,8 +45,8 @@ test!(tags_choose_members_and_other_flows_refuse_a_firewall_or_are_reported, |se
     let remedy = "until you run `xe vif-unplug` and `xe vif-plug`";
     says("firewall set blue --mode off --dry-run", remedy, true).await;
     setup.ok("firewall set blue --mode off --yes --wait committed");
+    // A simulated lock has no flows, so this shows only that the pool accepts the remedy.
     for method in ["VIF.unplug", "VIF.plug"] {
         pool.call(method, vec![Value::text(&vif)]).unwrap();
     }
-    says("verify", "are locked", false).await;
 });

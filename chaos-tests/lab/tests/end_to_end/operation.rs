@@ -265,7 +265,7 @@ fn update_hosts(site: &mut Site) -> Result<()> {
                 Objects { networks: 2, tunnels: 4, active: 4, plugged: 4, controllers: 1 }
                     .wait(&site.lab, pool)
             })?;
-            // Each port that comes or goes can cost a `DEVICE_CHANGE_GAP`. In one step, these would add up.
+            // Each port that comes or goes can cost a `DEVICE_CHANGE_GAP`. In one step, these could add up.
             for vm in &guests {
                 site.step(&format!("{vm} returns"), of(vm), |site| site.lab.move_vm(vm, host))?;
             }

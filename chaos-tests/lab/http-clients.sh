@@ -11,7 +11,9 @@ pins=chaos-tests/lab/tests/http_clients/$kind.txt
 
 exec 9>"$place.lock"
 flock 9
-cmp -s "$pins" "$place/pins.txt" && exit
+# Installed programs contain their own path, so they stop working when the directory is moved.
+stamp=$(echo "$place"; cat "$pins")
+[ ! -f "$place/stamp" ] || [ "$(<"$place/stamp")" != "$stamp" ] || exit 0
 rm -rf "$place"
 case $kind in
 python)
@@ -25,4 +27,4 @@ opentofu)
     cp -rl "$place/plugins/registry.terraform.io/hashicorp" "$place/mirror/registry.opentofu.org/mastercard"
     ;;
 esac
-cp "$pins" "$place/pins.txt"
+echo "$stamp" >"$place/stamp"

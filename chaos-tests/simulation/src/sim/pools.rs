@@ -104,7 +104,7 @@ impl XapiSide {
         });
         let master = hosts.keys().next().copied().unwrap_or(XapiUuid(uuid));
         let inventory = PoolInventory {
-            imported: [].into(),
+            imported: [].into(), taken: [].into(),
             uuid: XapiUuid(uuid),
             master,
             hosts: listed.collect(),

@@ -22,6 +22,10 @@ use crate::{
     },
 };
 
+/// Ends the name of a bridge that a foreign network has taken. The name then matches no bridge, so the host
+/// waits for its pool.
+const NOT_THE_FOREIGN_ONE: &str = " of this cluster";
+
 /// Everything that Asterism wants on a host. It depends on the state alone, so all controllers of one version
 /// derive the same. A host that is leaving or removed should have nothing.
 pub fn target(state: &NetworkState, host: HostId) -> HostTarget {
@@ -102,8 +106,9 @@ impl<'a> Targets<'a> {
             is_releasing: adoption.is_releasing,
             tunnels: ports.iter().flat_map(|port| port.tunnels.iter().cloned()).collect(),
         });
+        let is_taken = state.is_bridge_taken(network, host.pool);
         TargetBridge {
-            name: state.bridge_in(network, host.pool),
+            name: state.bridge_in(network, host.pool) + if is_taken { NOT_THE_FOREIGN_ONE } else { "" },
             network: network.id,
             owner,
             adoption,

@@ -160,20 +160,27 @@ async fn a_deleted_network_that_a_backup_has_brought_is_restored_with_its_new_br
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_network_comes_to_a_pool_while_another_one_has_its_bridge() {
-    let pool = pool(103, 2);
+async fn no_network_uses_a_bridge_that_a_foreign_one_has() {
+    let (pool, other) = (pool(103, 2), pool(123, 2));
     let other_key = format!("{}/2", ClusterId(u128::MAX));
-    let foreign = [create_foreign(&pool, "ast1", None), create_foreign(&pool, "ast2", Some(&other_key))];
+    create_foreign(&pool, "ast1", None);
+    create_foreign(&pool, "ast2", Some(&other_key));
     let mut controller = with_pool(&pool).await;
-    for ((name, bridge), foreign) in [("blue", "ast1"), ("red", "ast2")].into_iter().zip(foreign) {
-        let create = super::vms::create(name, "xcp");
-        let refusal = controller.client.write(&create).await.unwrap_err();
-        assert_eq!(refusal.field, "pools");
-        assert!(refusal.message.contains(&format!("xe network-list bridge={bridge}")), "{refusal}");
-        call(&pool, "network.destroy", [foreign]);
-        asterism_rig::until("the bridge is free", async || controller.client.write(&create).await).await;
-        until_true("the hosts have the network", || tunnels(&pool, name).len() == 2).await;
-    }
+    create_network(&mut controller, "blue").await;
+    until_true("the hosts have the network", || tunnels(&pool, "blue").len() == 2).await;
+    assert_eq!(pool.database().text("network", &pool.network("blue"), "bridge"), "ast3");
+
+    let foreign = create_foreign(&other, "ast3", None);
+    controller.add_xapi_pool("other", &other).await;
+    let set_pools = over("xenbr1").into_values().map(|it| ("other".parse().unwrap(), it)).collect();
+    let change = NetworkChange { set_pools, ..NetworkChange::default() };
+    let extend = Operation::UpdateNetwork { network: "blue".parse().unwrap(), change };
+    let refusal = controller.client.write(&extend).await.unwrap_err();
+    assert_eq!(refusal.field, "pools");
+    assert!(refusal.message.contains("xe network-list bridge=ast3"), "{refusal}");
+    call(&other, "network.destroy", [foreign]);
+    asterism_rig::until("the bridge is free", async || controller.client.write(&extend).await).await;
+    until_true("the hosts have the network", || tunnels(&other, "blue").len() == 2).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

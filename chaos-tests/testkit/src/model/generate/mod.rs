@@ -100,7 +100,7 @@ impl Step {
                     pool,
                     epoch: state.epoch().saturating_sub(*epoch_lag),
                     inventory: PoolInventory {
-                        imported: [].into(),
+                        imported: [].into(), taken: [].into(),
                         uuid,
                         master: XapiUuid(1),
                         networks: [].into(),

@@ -110,9 +110,12 @@ impl NetworkState {
 
     /// The next id whose bridge name ends in a digit. XCP-ng's plugin for traffic rules accepts no other
     /// names. Skipping ids, instead of naming bridges differently, lets existing bridges keep their names.
+    /// An id whose bridge name is taken in any pool is skipped too.
     fn next_network_id(&self) -> Option<NetworkId> {
         let is_numbered = |id: &NetworkId| bridge_name(*id).ends_with(|last: char| last.is_ascii_digit());
-        let mut free = (self.last_network.saturating_add(1)..trunk::FIRST_TRUNK_ID).map(NetworkId);
+        let is_taken = |id: &NetworkId| self.pools.keys().any(|pool| self.has_taken_bridge(*pool, *id));
+        let unused = (self.last_network.saturating_add(1)..trunk::FIRST_TRUNK_ID).map(NetworkId);
+        let mut free = unused.filter(|id| !is_taken(id));
         free.find(|id| self.level < FeatureLevel::NUMBERED_BRIDGES || is_numbered(id))
     }
 

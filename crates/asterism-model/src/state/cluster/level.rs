@@ -124,7 +124,7 @@ macro_rules! features {
 features! {
     8 as ALARM_IDS, "alarms and silences that no rename concerns", |operation| matches!(operation, Operation::RecordAlarms(report) if report.has_ids);
     8 as CUT_LISTS, "marking an incomplete list of a host's VMs", has_cut_list;
-    8 as IMPORTS, "networks that an import of a VM has brought into a pool", has_imports;
+    8 as IMPORTS, "networks and bridges that have come into a pool from elsewhere", has_imports;
     8 as HOST_ACCESS, "replacing the hosts' CA, and knowing hosts by their keys", is_about_host_access;
 
     // No operation needs the rest. An older leader would neither add nor remove these rows.
@@ -139,7 +139,7 @@ features! {
 }
 
 fn has_imports(operation: &Operation) -> bool {
-    matches!(operation, Operation::RecordInventory { inventory, .. } if !inventory.imported.is_empty())
+    matches!(operation, Operation::RecordInventory { inventory, .. } if !inventory.imported.is_empty() || !inventory.taken.is_empty())
 }
 
 fn is_about_host_access(operation: &Operation) -> bool {

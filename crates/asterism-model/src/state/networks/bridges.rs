@@ -17,6 +17,17 @@ impl NetworkState {
         of_pool.map_or_else(|| bridge_name(network.id), |it| it.bridge.clone())
     }
 
+    /// Whether a foreign network of the pool has the bridge that this network would use there.
+    pub fn is_bridge_taken(&self, network: &PrivateNetwork, pool: PoolId) -> bool {
+        self.has_taken_bridge(pool, network.id) && self.bridge_in(network, pool) == bridge_name(network.id)
+    }
+
+    /// Whether a foreign network of the pool has the bridge that is named after this id.
+    pub fn has_taken_bridge(&self, pool: PoolId, network: NetworkId) -> bool {
+        let inventory = self.pools.get(&pool).and_then(|pool| pool.xapi()?.inventory.as_ref());
+        inventory.is_some_and(|it| it.taken.contains(&network))
+    }
+
     /// The pool's object for a network, if an import has made it with another bridge.
     pub fn imported_into(&self, pool: PoolId, network: NetworkId) -> Option<&AdoptedNetwork> {
         self.pools.get(&pool)?.xapi()?.inventory.as_ref()?.imported.get(&network)

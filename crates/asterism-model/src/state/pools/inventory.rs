@@ -36,6 +36,10 @@ pub struct PoolInventory {
     /// below feature level 8.
     #[serde(default, skip_serializing_if = "is_default")]
     pub imported: BTreeMap<NetworkId, AdoptedNetwork>,
+    /// The network ids whose bridge name belongs to a foreign network of the pool, as after an earlier
+    /// cluster. Empty below feature level 8.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub taken: BTreeSet<NetworkId>,
 }
 
 impl PoolInventory {

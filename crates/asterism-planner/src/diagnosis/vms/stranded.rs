@@ -27,6 +27,7 @@ impl Removal {
     pub(crate) fn of(state: &NetworkState, network: NetworkId, host: HostId) -> Option<Self> {
         let host = state.hosts().get(&host)?;
         match state.networks().get(&network) {
+            _ if state.has_taken_bridge(host.pool, network) => None,
             None => state.has_known(network).then_some(Self::Network(network)),
             Some(it) if !it.pools.contains_key(&host.pool) => Some(Self::Pool(network, host.pool)),
             Some(_) => (!host.is_participant()).then_some(Self::Host(host.id)),

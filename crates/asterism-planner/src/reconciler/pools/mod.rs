@@ -22,7 +22,7 @@ use crate::{
         timing::{self, Settings},
     },
     evidence::{SessionEvidence, TunnelEvidence},
-    rows::pools::imports::imported,
+    rows::pools::{imports::imported, taken_bridges::taken},
     rows::pools::{Obstacle, PoolLane, difference, down, extension, pool_target},
 };
 
@@ -129,10 +129,15 @@ impl Pools {
         let Some(inventory) = lane.inventory.as_deref() else { return };
         let Some(known) = known.filter(|xapi| !xapi.is_leaving) else { return };
         let mut inventory = inventory.clone();
-        inventory.imported = match &lane.picture {
-            Some(picture) => imported(&context.state, pool, &inventory, picture),
-            None => known.inventory.as_ref().map(|it| it.imported.clone()).unwrap_or_default(),
-        };
+        if let Some(picture) = &lane.picture {
+            inventory.imported = imported(&context.state, pool, &inventory, picture);
+            inventory.taken = taken(&context.state, pool, picture);
+        } else if let Some(recorded) = &known.inventory {
+            (inventory.imported, inventory.taken) = (recorded.imported.clone(), recorded.taken.clone());
+        } else {
+            // Hosts would get their tunnels before anybody knows which bridges are taken.
+            return;
+        }
         if let Some(before) = &known.inventory {
             let vanished = context.state.hosts_of(pool).filter(|host| lanes.has_vanished(host.id));
             let vanished = BTreeSet::from_iter(vanished.filter_map(|host| Some(host.xapi.as_ref()?.uuid)));

@@ -436,3 +436,28 @@ fn a_bridge_of_the_pool_stays_when_its_network_goes() {
     "#]],
     );
 }
+
+/// The network may have come to the pool before the leader first read it.
+#[test]
+fn a_bridge_of_a_foreign_network_keeps_no_tunnel() {
+    let free = state(
+        "xapi-pool x
+        inventory x a#1@10.0.0.1,xenbr1=10.1.0.1 b#2@10.0.0.2,xenbr1=10.1.0.2
+        network n x:xenbr1
+        adopt n1:vni=7:p1=h1:center=p1",
+    );
+    let mut rows = settled();
+    rows.bridges.retain(|_, it| it.name == "ast1");
+    bridge(&mut rows, "ast1").owner = BridgeOwner::Pool;
+    let rows = apply_diff(&rows, &diff(&target(&free, HostId(1)), &rows).diff, &mut 100).unwrap();
+
+    let pool = asterism_model::PoolId(1);
+    let mut inventory = free.pools()[&pool].xapi().unwrap().inventory.clone().unwrap();
+    inventory.taken.insert(NetworkId(1));
+    let record = asterism_model::Operation::RecordInventory { pool, epoch: free.epoch(), inventory };
+    let expected = expect![[r#"
+        - at1-2 on ast1
+        ! bridge ast1 of this cluster is missing: its pool has not connected the host to the network yet
+    "#]];
+    check_against(&target(&free.after(&record).unwrap(), HostId(1)), &rows, expected);
+}

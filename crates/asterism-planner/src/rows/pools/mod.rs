@@ -13,7 +13,7 @@ pub(crate) mod imports;
 mod lane;
 mod leftovers;
 mod settling;
-mod taken_bridges;
+pub(crate) mod taken_bridges;
 mod target;
 
 pub use backlog::Backlog;
@@ -22,5 +22,4 @@ pub use difference::{Obstacle, PoolDifference, difference, down};
 pub(crate) use extension::extension;
 pub use lane::{PoolLane, PoolSession};
 pub use leftovers::{Leftover, RemovalBlocker, UnservedVms, leftovers};
-pub use taken_bridges::network_on_taken_bridge;
 pub use target::pool_target;

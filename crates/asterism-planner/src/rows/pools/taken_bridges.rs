@@ -5,8 +5,7 @@
 use std::collections::BTreeSet;
 
 use asterism_model::{
-    ClusterId, NetworkId, NetworkState, ObservedPool, PoolId, PoolNetworkKey, PrivateNetwork, bridge_name,
-    bridge_network,
+    ClusterId, FeatureLevel, NetworkId, NetworkState, ObservedPool, PoolId, PoolNetworkKey, bridge_network,
 };
 
 /// The ids that these bridges are named after.
@@ -19,16 +18,16 @@ pub(super) fn taken_bridges(observed: &ObservedPool, cluster: ClusterId) -> BTre
     without_key.chain(with_other_key).collect()
 }
 
-/// A network that would begin to use a taken bridge of the pool. `next` gives the state after a change, and
-/// is called only if a bridge is taken.
-pub fn network_on_taken_bridge<'a>(
-    state: &NetworkState,
-    next: impl FnOnce() -> Option<&'a NetworkState>,
-    (pool, observed): (PoolId, &ObservedPool),
-) -> Option<&'a PrivateNetwork> {
-    let mut taken = taken_bridges(observed, state.cluster()?.id);
-    taken.retain(|id| state.networks().get(id).is_none_or(|it| !it.pools.contains_key(&pool)));
-    let next = taken.first().and_then(|_| next())?;
-    let mut networks = taken.iter().filter_map(|id| next.networks().get(id));
-    networks.find(|it| it.pools.contains_key(&pool) && next.bridge_in(it, pool) == bridge_name(it.id))
+/// The value for [`asterism_model::PoolInventory::taken`]. A bridge that one of our networks has used so far
+/// has only lost its key, and its VMs keep their tunnels.
+pub(crate) fn taken(state: &NetworkState, pool: PoolId, observed: &ObservedPool) -> BTreeSet<NetworkId> {
+    let Some(cluster) = state.cluster().filter(|_| state.level() >= FeatureLevel::IMPORTS) else {
+        return BTreeSet::new();
+    };
+    let recorded = state.pools().get(&pool).and_then(|pool| pool.xapi()?.inventory.as_ref());
+    let is_in_use = |id: &NetworkId| {
+        state.networks().get(id).is_some_and(|network| network.pools.contains_key(&pool))
+            && recorded.is_some_and(|inventory| !inventory.taken.contains(id))
+    };
+    taken_bridges(observed, cluster.id).into_iter().filter(|id| !is_in_use(id)).collect()
 }

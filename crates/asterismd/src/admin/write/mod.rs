@@ -10,8 +10,7 @@ mod tunnel_secret;
 use std::sync::{Arc, OnceLock};
 
 use asterism_api::{ApiError, FieldError, Reason, convert, labels, v1};
-use asterism_model::{Caller, NetworkSpec, NetworkState, Operation, RequestId, bridge_name};
-use asterism_planner::pools::network_on_taken_bridge;
+use asterism_model::{Caller, NetworkSpec, NetworkState, Operation, RequestId, PrivateNetwork, bridge_name};
 use tokio::{
     sync::{Mutex, watch},
     time::Instant,
@@ -91,7 +90,7 @@ impl Writer {
         self.check_move(draft.operation)?;
         let warnings = [self.check_gateways(draft)?, self.check_firewalls(draft)?].concat();
         self.require_free_key(draft.operation)?;
-        self.require_free_bridges(draft)?;
+        require_free_bridges(draft)?;
         self.require_distinct_hosts(draft).await?;
         Ok(warnings)
     }
@@ -126,24 +125,6 @@ impl Writer {
                     tunnel.name
                 );
                 return Err(FieldError::new("vni", problem).into());
-            }
-        }
-        Ok(())
-    }
-
-    fn require_free_bridges(&self, draft: &Draft<'_>) -> Result<(), ApiError> {
-        let shown = self.view.borrow().clone();
-        for (pool, picture) in shown.leading.iter().flat_map(|leading| leading.pool_pictures()) {
-            if let Some(network) =
-                network_on_taken_bridge(&draft.state, || draft.next().ok(), (pool, picture))
-            {
-                let (bridge, pool) = (bridge_name(network.id), draft.state.pool_label(pool));
-                let problem = format_args!(
-                    "{} needs bridge {bridge}, which another network of pool {pool} has; move that network's VMs, \
-                     and delete it. `xe network-list bridge={bridge}` shows it",
-                    network.name
-                );
-                return Err(FieldError::new("pools", problem).into());
             }
         }
         Ok(())
@@ -219,4 +200,27 @@ fn some_of(hosts: &[String]) -> String {
         [one] => one.clone(),
         [one, others @ ..] => format!("{one} and {} more", others.len()),
     }
+}
+
+/// Refuses to bring a network to a pool in which its bridge is taken. It would not work there.
+fn require_free_bridges(draft: &Draft<'_>) -> Result<(), ApiError> {
+    let state = &draft.state;
+    let inventories = state.pools().values().filter_map(|it| Some((it, it.xapi()?.inventory.as_ref()?)));
+    for (pool, id) in inventories.flat_map(|(pool, it)| it.taken.iter().map(move |id| (pool, id))) {
+        let Ok(next) = draft.next() else { break };
+        let spans_pool = |network: &&PrivateNetwork| network.pools.contains_key(&pool.id);
+        if let Some(network) = next.networks().get(id).filter(spans_pool)
+            && state.networks().get(id).filter(spans_pool).is_none()
+            && next.is_bridge_taken(network, pool.id)
+        {
+            let bridge = bridge_name(*id);
+            let problem = format_args!(
+                "{} needs bridge {bridge}, which another network of pool {} has; move that network's VMs, and \
+                 delete it. `xe network-list bridge={bridge}` shows it",
+                network.name, pool.name
+            );
+            return Err(FieldError::new("pools", problem).into());
+        }
+    }
+    Ok(())
 }

@@ -108,13 +108,16 @@ impl AffectedHosts {
         }
     }
 
-    /// A pool's inventory says which bridge an imported network has there.
+    /// A pool's inventory says which bridge an imported network has there, and which bridges are taken.
     fn compare_imports(&mut self, before: &NetworkState, after: &NetworkState) {
         for (&id, pool) in after.pools() {
             let inventories = [before.pools().get(&id), Some(pool)].map(|it| it?.xapi()?.inventory.as_ref());
-            for &network in inventories.into_iter().flatten().flat_map(|it| it.imported.keys()) {
-                if before.imported_into(id, network) != after.imported_into(id, network) {
-                    after.hosts_of(id).for_each(|host| self.add(host.id, network));
+            let listed = inventories.into_iter().flatten().flat_map(|it| it.imported.keys().chain(&it.taken));
+            for network in listed {
+                let [old, new] = inventories
+                    .map(|it| it.map(|it| (it.imported.get(network), it.taken.contains(network))));
+                if old != new {
+                    after.hosts_of(id).for_each(|host| self.add(host.id, *network));
                 }
             }
         }

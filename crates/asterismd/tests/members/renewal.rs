@@ -39,11 +39,19 @@ async fn all_take_part(nodes: &mut Cluster) {
         .await;
 }
 
-#[tokio::test]
-async fn a_member_that_was_reverted_or_wiped_comes_back_by_itself() {
+/// Three controllers, of which the third is stopped, and has a copy of its data.
+async fn with_saved_data() -> Cluster {
     let mut nodes = Cluster::start(3, "").await;
+    // The first two can form the cluster alone, and the copy would then be empty.
+    all_take_part(&mut nodes).await;
     nodes.kill(3);
     save_data(&nodes);
+    nodes
+}
+
+#[tokio::test]
+async fn a_member_that_was_reverted_or_wiped_comes_back_by_itself() {
+    let mut nodes = with_saved_data().await;
     nodes.spawn(3);
     nodes.add_pool("a").await;
     // Only now have its peers certainly heard of this start.
@@ -67,9 +75,7 @@ async fn a_member_that_was_reverted_or_wiped_comes_back_by_itself() {
 
 #[tokio::test]
 async fn of_two_processes_on_copies_of_one_disk_one_takes_part_until_the_other_is_stopped() {
-    let mut nodes = Cluster::start(3, "").await;
-    nodes.kill(3);
-    save_data(&nodes);
+    let mut nodes = with_saved_data().await;
     // The others hear of the copy first.
     nodes.configure(COPY, 3, ports::free(1)[0], "");
     nodes.spawn(COPY);
@@ -87,9 +93,7 @@ async fn of_two_processes_on_copies_of_one_disk_one_takes_part_until_the_other_i
 /// The copy and the one that missed the change would be a majority.
 #[tokio::test]
 async fn entries_acknowledged_by_a_reverted_member_survive_the_stop_of_the_other_holder() {
-    let mut nodes = Cluster::start(3, "").await;
-    nodes.kill(3);
-    save_data(&nodes);
+    let mut nodes = with_saved_data().await;
     nodes.spawn(3);
     all_take_part(&mut nodes).await;
     // Node 2 detects the loss only if it has met this start of node 3 (ADR 29). Equal logs do not show that.

@@ -45,6 +45,8 @@ fn external_vms_get_dhcp_dns_and_nat_before_and_after_the_first_routers_host_fai
         let _first = start_router(&lab, 1, &outside)?;
         check_dhcp(&lab, &web)?;
         check_router(&web)?;
+        let site = [10, 99, 1, 1].into();
+        assert!(lab.vm("router1")?.netns().ping(site)? && !web.ping(site)?);
         enforce_firewall(&lab)?;
         let [_dnsmasq, keepalived] = start_router(&lab, 2, &outside)?;
         wait::until("the second router is the backup", PATIENCE, || {

@@ -17,7 +17,7 @@ VM_TOOLS := libvirt-daemon libvirt-daemon-driver-qemu optional:libvirt-daemon-dr
 # For the tests of `asterctl web`, the HTTP API, the packages, and of certificates after years.
 CLIENTS := chromium chromium-driver python3-venv dpkg-dev rpm libfaketime
 # For the test of subnets. None of them starts a service by itself.
-DHCP_CLIENTS := isc-dhcp-client udhcpc dhcpcd-base systemd
+DHCP_CLIENTS := isc-dhcp-client udhcpc dhcpcd-base systemd libfaketime
 EXTERNAL := $(EMULATION) $(VM_TOOLS) $(CLIENTS) $(DHCP_CLIENTS) nftables etcd-server etcd-client
 # For .ci/lint-scripts.sh.
 LINTERS := shellcheck python3-venv

@@ -47,15 +47,14 @@ pub const ENTRIES: [(&str, Entry); 7] = [
 
 /// A frame that a guest sends to the leader. Its answer must fit into the smallest MTU.
 pub fn dhcp(frame: &[u8]) {
-    let server = asterism_dhcp::Server {
-        subnet: serde_json::from_value(json!({"prefix": "192.168.7.0/24", "router": "192.168.7.1"}))
-            .expect("a subnet"),
-        assignments: serde_json::from_value(json!({"02:00:00:00:00:01": {"address": "192.168.7.10"}}))
-            .expect("a map"),
-        mtu: 1446,
-    };
+    let addresses = json!({
+        "subnet": {"prefix": "192.168.7.0/24", "router": "192.168.7.1"},
+        "assignments": {"02:00:00:00:00:01": {"address": "192.168.7.10"}},
+    });
+    let addresses = serde_json::from_value(addresses).expect("a subnet with an assignment");
+    let server = asterism_dhcp::Server::new(&addresses, &Default::default(), 1446).expect("a subnet");
     if let Some(answer) = server.answer(asterism_model::firewall::Mac([2, 0, 0, 0, 0, 1]), frame) {
-        assert!(answer.frame.len() <= 14 + 576);
+        assert!(answer.frames.iter().all(|frame| frame.len() <= 14 + 576));
     }
 }
 

@@ -73,6 +73,7 @@ pub struct Cli {
 
 /// A top-level command. The help of a command without subcommands is at its own type.
 #[derive(Debug, Subcommand)]
+#[expect(clippy::large_enum_variant, reason = "a process has one")]
 pub enum Noun {
     Status(Status),
     Top(Top),
@@ -114,6 +115,12 @@ pub enum Noun {
     /// Find VMs on private networks
     #[command(subcommand)]
     Vm(vm::Verb),
+    /// Give the interfaces of VMs names, tags and addresses
+    #[command(subcommand)]
+    Interface(crate::commands::interface::Verb),
+    /// List and free the addresses of a subnet
+    #[command(subcommand)]
+    Address(crate::commands::address::Verb),
     /// Issue, renew, revoke and show certificates
     #[command(subcommand)]
     Pki(pki::Verb),

@@ -13,13 +13,13 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("Diagnosis", &["doctor", "trace", "events"]),
     ("Details", &["topology", "explain", "plan", "whatif", "audit", "top", "support-bundle"]),
     ("Monitoring", &["check", "health", "verify", "alarm", "webhook"]),
-    ("Configuration", &["settings", "export", "apply", "adopt", "release"]),
+    ("Configuration", &["interface", "address", "settings", "export", "apply", "adopt", "release"]),
     ("Controllers", &["controller", "leader", "upgrade", "backup", "secrets", "pki", "cluster"]),
     ("Tools", &["context", "proxy", "completions", "manual"]),
 ];
 const SHORT_EXAMPLES: usize = 3;
 /// `-h` leaves these out, and those of the connection.
-const RARE_OPTIONS: [&str; 8] = [
+const RARE_OPTIONS: [&str; 19] = [
     "detection",
     "wait_timeout",
     "wait_unreachable",
@@ -28,6 +28,17 @@ const RARE_OPTIONS: [&str; 8] = [
     "no_router",
     "no_dns",
     "no_pins",
+    "routes",
+    "unrouted",
+    "reserved",
+    "boot_file",
+    "boot_server",
+    "no_domain",
+    "no_routes",
+    "no_unrouted",
+    "no_reserved",
+    "no_boot",
+    "domain",
 ];
 /// Longer lists of valid values give way to the value's name.
 const MAX_VALUES: usize = 30;

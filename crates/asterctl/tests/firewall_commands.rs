@@ -197,7 +197,7 @@ test!(doubtful_rules_are_named_and_an_export_undoes_all, |setup| {
     setup.ok("network update blue --tunnels own --mtu 1450 --yes --wait committed");
     setup.ok("apply -f $DIR/before.yaml --yes --wait committed");
     assert!(setup.exits(4, "firewall show blue").contains("has no firewall"));
-    assert!(setup.ok("export").contains("  tunnels: shared\n  firewall"));
+    assert!(setup.ok("export").contains("  tunnels: shared\n  interfaces: {}\n  firewall"));
 });
 
 test!(each_kind_of_change_warns_of_what_it_opens_without_saying_so, |setup| {

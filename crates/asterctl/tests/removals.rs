@@ -78,15 +78,18 @@ test!(each_diagnosis_of_a_deleted_network_leads_to_its_restore, |setup| {
     std::fs::write(setup.path("before.yaml"), setup.ok("export")).unwrap();
     setup.ok("network delete blue");
     let stranded = ["1 VM is on deleted network blue: web on p1/a", "`asterctl network restore blue`"];
-    for (code, words) in [(8, "doctor"), (0, "vm list"), (4, "vm find web"), (4, "trace web p1/a")] {
+    for (code, words) in [(9, "doctor"), (0, "vm list"), (0, "vm find web"), (4, "trace web p1/a")] {
         says(&setup, code, words, &stranded);
+    }
+    for words in ["vm list", "vm show web"] {
+        says(&setup, 0, words, &["blue (deleted)"]);
     }
     says(&setup, 0, "network list --deleted", &["blue     1   p1     1"]);
 
     setup.ok("network create blue --pool p1:storage");
     let (rename, apply) =
         ("`asterctl network rename blue NAME`", "apply -f $DIR/before.yaml --wait verified");
-    let found = setup.exits(8, "doctor");
+    let found = setup.exits(9, "doctor");
     assert!(found.contains(rename) && !found.contains("blocked"), "{found}");
     says(&setup, 3, apply, &["before.yaml:", "web on p1/a", rename]);
     setup.ok("network rename blue hasty");

@@ -226,6 +226,7 @@ test!(vms_are_listed_and_found, |setup| {
               "name": "",
               "vm": "web",
               "network": "blue",
+              "deleted_network": null,
               "host": "p1/a",
               "port": "vnet0",
               "mac": "0a:00:00:00:00:01",

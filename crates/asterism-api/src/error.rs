@@ -254,6 +254,7 @@ fn classify(refusal: &Refusal) -> (Code, &'static str) {
         Refusal::NetworkNotDeleted { .. } => (Code::AlreadyExists, "network"),
         Refusal::GatewayImpossible { .. } => (Code::FailedPrecondition, "gateway"),
         Refusal::Firewall { .. } => (Code::FailedPrecondition, "firewall"),
+        Refusal::Interfaces { .. } => (Code::FailedPrecondition, "interfaces"),
         Refusal::Subnet { .. } => (Code::FailedPrecondition, "subnet"),
         Refusal::CannotShare { .. } => (Code::FailedPrecondition, "tunnels"),
         Refusal::DescriptionInvalid { .. } => (Code::InvalidArgument, "description"),

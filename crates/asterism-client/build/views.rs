@@ -75,7 +75,7 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("firewall", "FirewallAddresses", &[]),
     ("firewall", "FirewallLimits", &[]),
     ("firewall", "DroppedFrames", &[]),
-    ("firewall", "FirewallMember", &[]),
+    ("firewall", "FirewallMember", &[Hidden("selectors")]),
     ("firewall", "FirewallHost", &[]),
     ("firewall", "FirewallVerdict", &[]),
     ("firewall", "RefusedConnection", &[]),
@@ -105,7 +105,7 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("host", "Fence", &[]),
     ("network", "Network", &[
         Omitted("description sharing gateway still_open adoption left_out vms vm_count vm_interfaces"),
-        Omitted("firewall subnet failover_risks"),
+        Omitted("firewall subnet interfaces failover_risks"),
         Hidden("silent_pools bridges xapi_uuids"),
         Computed("shape", "String"),
         Computed("conversion", "Option<ConversionView>"),
@@ -151,7 +151,9 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("secrets", "RotateSecretsResponse", &[Named("RotatedView"), Hidden("left")]),
     ("settings", "Settings", &[]),
     ("sharing", "Sharing", &[]),
-    ("subnet", "Subnet", &[]),
+    ("subnet", "Subnet", &[Omitted("domain routes unrouted reserved boot_file boot_server")]),
+    ("subnet", "DeclaredInterface", &[]),
+    ("subnet", "HeldAddress", &[Time("since_ms")]),
     ("topology", "Topology", &[
         Omitted("sharing gateway still_open"),
         Hidden("has_firewall"),
@@ -192,11 +194,12 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("vif_map", "MappedVif", &[]),
     ("vm", "VmInterface", &[
         Named("VmView"),
-        Omitted("traffic assigned_address"),
+        Omitted("traffic assigned_address address_in_use dhcp"),
         Time("last_seen_ms"),
         Hidden("is_link_up is_protected"),
         Added { name: "link", kind: "String", after: "mtu", doc: "`up`, `down` or `unknown`." },
     ]),
+    ("vm", "DhcpExchange", &[Time("at_ms")]),
     ("webhook", "Webhook", &[]),
     ("webhook", "WebhookTest", &[]),
 ];

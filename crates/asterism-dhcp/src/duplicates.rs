@@ -11,18 +11,7 @@ use std::{
 
 use asterism_model::firewall::Mac;
 
-use crate::Server;
-
-/// A running interface of a VM.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Interface<'a> {
-    pub mac: Mac,
-    /// The VM's id. A guest may use the address of one of its interfaces on another.
-    pub vm: &'a str,
-    /// The addresses that it was seen with, each with whether that has lasted for longer than a switch
-    /// remembers one use.
-    pub claims: BTreeMap<Ipv4Addr, bool>,
-}
+use crate::{Interface, Server};
 
 /// An address that at least one interface uses although it belongs to somebody else.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,16 +32,17 @@ pub fn duplicates(server: &Server, running: &[Interface<'_>]) -> Vec<Duplicate> 
     if users.is_empty() {
         return Vec::new();
     }
-    let owners = running.iter().filter_map(|it| Some((server.assignments.address_of(it.mac)?, it)));
-    let (owners, subnet) = (BTreeMap::from_iter(owners), &server.subnet);
+    let by_mac = BTreeMap::from_iter(running.iter().map(|it| (it.mac, it)));
+    let (owners, subnet) = (server.addresses.assignments.owners(), &server.subnet);
+    let named = BTreeSet::from_iter(subnet.named_addresses());
     let found = users.into_iter().filter_map(|(address, mut users)| {
-        let owner = owners.get(&address);
+        let owner = owners.get(&address).and_then(|mac| by_mac.get(mac));
         users.retain(|it| owner.is_none_or(|owner| owner.vm != it.vm));
         // An address that DHCP does not hand out may be a virtual one that has just moved. If two claims have
         // lasted, each VM has used it after the other began to.
-        let may_be_virtual = !subnet.dynamic_range().contains(address) || subnet.router == Some(address);
+        let may_be_virtual = !subnet.dynamic_range().contains(address) || named.contains(&address);
         let certain = users.iter().filter(|it| !may_be_virtual || it.claims[&address]);
-        let is_duplicate = match owner.is_some() || address == subnet.server() {
+        let is_duplicate = match owner.is_some() || address == server.address {
             true => !users.is_empty(),
             false => BTreeSet::from_iter(certain.map(|it| it.vm)).len() > 1,
         };

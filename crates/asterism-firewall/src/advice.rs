@@ -37,7 +37,7 @@ pub fn advice(firewall: &Firewall, earlier: Option<&Policy>, has_outside: bool) 
     if !has_outside && !narrow.is_empty() {
         let is_missed = |mac: Mac| !firewall.is_router(mac) && firewall.addresses_of(mac).is_empty();
         let missed = firewall.members.iter().filter(|(mac, _)| is_missed(**mac));
-        let missed = Listing::from_iter(BTreeSet::from_iter(missed.map(|(_, member)| member.label())));
+        let missed = Listing::from_iter(BTreeSet::from_iter(missed.map(|(mac, _)| firewall.label(*mac))));
         let prefixes = Listing::from_iter(narrow);
         // A VM chooses its own address, so `ip:` would admit each of them.
         warnings.extend((!missed.is_empty()).then(|| {

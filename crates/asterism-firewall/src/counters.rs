@@ -80,7 +80,7 @@ pub fn is_learned(flow: &FlowStats) -> bool {
         RECENT_MACS => {
             flow.value(Field::InPort).is_some_and(|port| flow.cookie == recent_macs_cookie(port as u16))
         }
-        CLAIMED => {
+        CLAIMED | CONTESTED | ASKERS => {
             flow.value(Field::InPort).is_some_and(|port| flow.cookie == claims_cookie(port as u16))
                 && flow.instructions.is_empty()
         }

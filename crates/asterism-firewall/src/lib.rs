@@ -33,7 +33,7 @@ pub use meters::Meters;
 pub use mirror::Mirror;
 pub use policy::Policy;
 pub use table::{
-    Claims, LEASE_RENEWAL, LOCAL_PORT, MAX_CONNECTIONS_PER_S, MAX_PORTS, MAX_REFUSALS, PIN_COOKIE, Ports,
-    REFUSAL_S, claims, claims_cookie, compile, pause_records, waiting_lease, with_dhcp, with_loop_guard,
-    zone,
+    Claims, GuestClaims, LEASE_RENEWAL, LOCAL_PORT, MAX_CONNECTIONS_PER_S, MAX_PORTS, MAX_REFUSALS,
+    PIN_COOKIE, Ports, REFUSAL_S, claims, claims_cookie, compile, pause_records, waiting_lease, with_dhcp,
+    with_loop_guard, zone,
 };

@@ -52,9 +52,9 @@ fn fragments_do_not_evade_a_deny_of_their_port_in_any_order() {
 #[test]
 fn without_a_firewall_a_guest_claims_no_address_of_another_vm() {
     let policy = policy(json!({}));
-    let subnet = serde_json::from_value(json!({ "prefix": "192.168.7.0/24" })).unwrap();
     let assigned = json!({ mac(DB).to_string(): { "address": "192.168.7.2" } });
-    let flows = with_dhcp(Vec::new(), &policy, &subnet, &serde_json::from_value(assigned).unwrap(), &ports());
+    let addresses = json!({ "subnet": { "prefix": "192.168.7.0/24" }, "assignments": assigned });
+    let flows = with_dhcp(Vec::new(), &policy, &serde_json::from_value(addresses).unwrap(), false, &ports());
     let mut switch = Switch::with(&policy);
     switch.install_flows(with_loop_guard(flows, &policy, &ports()));
     let mut is_heard = |port, vm, address| {

@@ -55,7 +55,8 @@ pub fn inventory(records: &Records) -> Result<PoolInventory, Incomplete> {
         master,
         hosts: hosts.collect(),
         networks: BTreeMap::new(),
-        imported: BTreeMap::new(), taken: BTreeSet::new(),
+        imported: BTreeMap::new(),
+        taken: BTreeSet::new(),
     };
     site_networks::add(records, &mut inventory);
     Ok(inventory)

@@ -104,7 +104,8 @@ impl XapiSide {
         });
         let master = hosts.keys().next().copied().unwrap_or(XapiUuid(uuid));
         let inventory = PoolInventory {
-            imported: [].into(), taken: [].into(),
+            imported: [].into(),
+            taken: [].into(),
             uuid: XapiUuid(uuid),
             master,
             hosts: listed.collect(),

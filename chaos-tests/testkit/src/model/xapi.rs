@@ -54,7 +54,8 @@ pub fn inventory(name: &str, words: &[&str], state: &NetworkState) -> Operation 
         pool: pool.map_or(PoolId(u32::MAX), |pool| pool.id),
         epoch: option(words, "epoch").map_or(state.epoch(), parse_as),
         inventory: PoolInventory {
-            imported: [].into(), taken: [].into(),
+            imported: [].into(),
+            taken: [].into(),
             uuid: pool_uuid(name, words),
             master,
             hosts: hosts.into_iter().collect(),

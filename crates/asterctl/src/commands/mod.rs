@@ -1,5 +1,6 @@
 //! The commands, one module for each noun: arguments, request and output. A long verb has its own file.
 
+pub mod address;
 pub mod adopt;
 pub mod alarm;
 pub mod apply;
@@ -14,6 +15,7 @@ pub mod export;
 pub mod firewall;
 pub mod health;
 pub mod host;
+pub mod interface;
 pub mod leader;
 pub mod manual;
 pub mod network;
@@ -73,6 +75,8 @@ pub async fn run(cli: Cli) -> Result<()> {
         Noun::Backup(verb) => verb.run(&completed()?).await,
         Noun::Pool(verb) => verb.run(&mut connect()?).await,
         Noun::Vm(verb) => verb.run(&mut connect()?).await,
+        Noun::Interface(verb) => verb.run(&mut connect()?).await,
+        Noun::Address(verb) => verb.run(&mut connect()?).await,
         Noun::Network(verb) => verb.run(&mut connect()?).await,
         Noun::Firewall(verb) => verb.run(&mut connect()?).await,
         Noun::Export(export) => export.run(&mut connect()?).await,

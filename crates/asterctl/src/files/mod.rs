@@ -125,9 +125,13 @@ impl Files {
                 ["networks", _, key @ "gateway"] => (key, "`pool` and `bridge`"),
                 ["networks", _, key @ "subnet"] => (key, "`prefix`"),
                 ["networks", _, "subnet", key @ "range"] => (key, "FIRST-LAST"),
-                ["networks", _, "subnet", key @ "router"] => (key, "an IP address"),
-                ["networks", _, "subnet", key @ "dns"] => (key, "a list"),
-                ["networks", _, "subnet", key @ "pins"] => (key, "keys with values"),
+                ["networks", _, "subnet", key @ ("router" | "boot_server")]
+                | ["networks", _, "interfaces", _, key @ "address"] => (key, "an IP address"),
+                ["networks", _, "subnet", key @ ("dns" | "unrouted" | "reserved")] => (key, "a list"),
+                ["networks", _, "subnet", key @ ("pins" | "routes")]
+                | ["networks", _, key @ "interfaces"] => (key, "keys with values"),
+                ["networks", _, "subnet", key @ ("domain" | "boot_file")] => (key, "a text"),
+                ["networks", _, "interfaces", _, key @ "mac"] => (key, "a MAC address"),
                 ["networks", _, key @ "firewall"] => (key, "`mode` and `default`, or `none`"),
                 ["networks", _, "firewall", key @ ("groups" | "addresses")] => (key, "keys with values"),
                 ["networks", _, "firewall", key @ ("rules" | "routers")]

@@ -130,7 +130,7 @@ fn errors_give_line_and_column() {
     ];
     let errors = edits.map(|(old, new)| read(SAMPLE.replace(old, new)).err().expect(new) + "\n");
     expect![[r#"
-        a.yaml:5:3: unknown field `mut`, expected one of `name`, `description`, `encapsulation`, `mtu`, `requested_vni`, `shape`, `resilience`, `detection`, `is_encrypted`, `authentication`, `pools`, `preferred_pool`, `gateway`, `tunnels`, `subnet`, `firewall`
+        a.yaml:5:3: unknown field `mut`, expected one of `name`, `description`, `encapsulation`, `mtu`, `requested_vni`, `shape`, `resilience`, `detection`, `is_encrypted`, `authentication`, `pools`, `preferred_pool`, `gateway`, `tunnels`, `subnet`, `interfaces`, `firewall`
         a.yaml:6:3: duplicate mapping key `mtu` is not allowed here
         a.yaml:5:8: `70000` is not valid; expected a whole number up to 65535, without unit, separators or leading zeros
         a.yaml:5:8: the number has a leading zero or a point; expected a whole number up to 65535, without unit, separators or leading zeros

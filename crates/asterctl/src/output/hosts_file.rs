@@ -1,32 +1,28 @@
-//! The assigned addresses of VMs as lines of `/etc/hosts`.
+//! The addresses of VMs as lines of `/etc/hosts`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+
+use asterism_model::addresses::host_name;
 
 use crate::view::vm::VmView;
 
-/// The longest part of a host name (RFC 1035 §2.3.4).
-const MAX_LABEL: usize = 63;
-
-/// One line for each interface that has an assigned address: `ADDRESS VM.NETWORK VM`.
-pub fn lines(vms: &[VmView]) -> String {
+/// One line for each interface that has an address in a subnet: `ADDRESS VM.DOMAIN VM`. `domains` has those
+/// of the networks; a network without one gives its own name. Also returns the names that several VMs share.
+pub fn lines(vms: &[VmView], domains: &BTreeMap<String, String>) -> (String, BTreeSet<String>) {
     // A migrating VM has two ports.
-    let entries = BTreeSet::from_iter(vms.iter().filter_map(|it| {
-        let name = [&it.name, &it.vm, &it.port].into_iter().find_map(|text| label(text))?;
-        Some((label(&it.network)?, name, it.assigned_address.as_ref()?))
-    }));
-    entries.iter().map(|(network, name, address)| format!("{address}\t{name}.{network} {name}\n")).collect()
-}
-
-/// A text as a part of a host name. Whoever names a VM must not be able to add lines or other names, or to
-/// take `localhost`.
-fn label(text: &str) -> Option<String> {
-    let words =
-        Vec::from_iter(text.split(|it: char| !it.is_ascii_alphanumeric()).filter(|it| !it.is_empty()));
-    let joined = format!("{:.MAX_LABEL$}", words.join("-").to_ascii_lowercase());
-    let label = joined.trim_end_matches('-');
-    // Resolvers take a number for an address. Proxmox VE numbers its VMs.
-    let prefix = if label.bytes().all(|it| it.is_ascii_digit()) || label == "localhost" { "vm-" } else { "" };
-    (!label.is_empty()).then(|| format!("{:.MAX_LABEL$}", [prefix, label].concat()))
+    let mut entries = BTreeMap::<_, BTreeMap<&String, &String>>::new();
+    for vm in vms {
+        let name = [&vm.name, &vm.vm, &vm.port].into_iter().find_map(|text| host_name(text));
+        let domain = domains.get(&vm.network).cloned().or_else(|| host_name(&vm.network));
+        if let Some((key, address)) = domain.zip(name).zip(vm.address()) {
+            entries.entry(key).or_default().insert(address, if vm.vm.is_empty() { &vm.mac } else { &vm.vm });
+        }
+    }
+    let lines = entries.iter().flat_map(|((domain, name), all)| {
+        all.keys().map(move |address| format!("{address}\t{name}.{domain} {name}\n"))
+    });
+    let shared = entries.iter().filter(|(_, all)| BTreeSet::from_iter(all.values()).len() > 1);
+    (lines.collect(), shared.map(|((domain, name), _)| format!("{name}.{domain}")).collect())
 }
 
 #[cfg(test)]
@@ -55,6 +51,23 @@ mod tests {
 192.168.7.3\tvm-localhost.blue vm-localhost
 192.168.7.1\tweb-01-copy.blue web-01-copy
 ";
-        assert_eq!(lines(&Vec::from_iter(vms.into_iter().map(VmView::from))), expected);
+        let vms = Vec::from_iter(vms.into_iter().map(VmView::from));
+        assert_eq!(lines(&vms, &BTreeMap::new()), (expected.into(), BTreeSet::new()));
+    }
+
+    #[test]
+    fn a_line_has_the_address_in_use_and_the_domain_and_namesakes_are_reported() {
+        let vms = [("db", "10.0.0.1"), ("DB", "10.0.0.2")].map(|(name, address)| {
+            VmView::from(v1::VmInterface {
+                vm: name.into(),
+                network: "blue".into(),
+                assigned_address: Some("10.0.0.9".into()),
+                address_in_use: Some(address.into()),
+                ..Default::default()
+            })
+        });
+        let (text, shared) = lines(&vms, &[("blue".into(), "shop.internal".into())].into());
+        assert_eq!(text, "10.0.0.1\tdb.shop.internal db\n10.0.0.2\tdb.shop.internal db\n");
+        assert_eq!(shared, ["db.shop.internal".into()].into());
     }
 }

@@ -52,7 +52,7 @@ pub enum VmFormat {
     Json,
     /// The JSON document as YAML
     Yaml,
-    /// Lines for /etc/hosts: each assigned address, with the VM's name
+    /// Lines for /etc/hosts: each VM's address in a subnet, with the VM's name
     Hosts,
 }
 

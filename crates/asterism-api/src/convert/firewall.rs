@@ -11,13 +11,15 @@ use crate::v1;
 
 pub fn firewall(network: &Name, firewall: &Firewall) -> v1::Firewall {
     let policy = firewall.policy();
-    let members = firewall.members.iter().map(|(mac, member)| {
+    let members = firewall.members.keys().map(|mac| {
         let own = firewall.selectors_for(*mac);
         let groups = policy.groups.iter().filter(|(_, group)| own.iter().any(|it| group.contains(it)));
+        let tags = own.iter().filter_map(|it| if let Selector::Tag(tag) = it { Some(tag) } else { None });
         v1::FirewallMember {
-            vm: member.label().into(),
+            vm: firewall.label(*mac),
             mac: mac.to_string(),
-            tags: texts(&member.tags),
+            tags: texts(BTreeSet::from_iter(tags)),
+            selectors: texts(&own),
             groups: texts(groups.map(|(name, _)| name)),
             is_router: firewall.is_router(*mac),
         }
@@ -41,18 +43,9 @@ pub fn firewall(network: &Name, firewall: &Firewall) -> v1::Firewall {
         }),
         rules: policy.rules.iter().map(rule_to_proto).collect(),
         members,
-        unmatched: texts(unmatched(firewall)),
+        unmatched: texts(firewall.unmatched(policy.selectors())),
         ..Default::default()
     }
-}
-
-/// The selectors that name VMs, and match none.
-pub fn unmatched(firewall: &Firewall) -> BTreeSet<&Selector> {
-    let macs = firewall.members.keys().chain(firewall.policy().macs.values().flatten());
-    let matched = BTreeSet::from_iter(macs.flat_map(|mac| firewall.selectors_for(*mac)));
-    let mut selectors = firewall.policy().selectors();
-    selectors.retain(|it| firewall.is_ready && it.names_vms() && !matched.contains(*it));
-    selectors
 }
 
 pub(super) fn summary(policy: &Policy) -> v1::FirewallSummary {

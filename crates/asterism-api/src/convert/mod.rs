@@ -41,6 +41,7 @@ pub use receipt::{effect_of, receipt};
 pub use settings::{secrets, settings};
 pub use shape::conversion;
 pub use sharing::Sharers;
+pub use subnet::held_addresses;
 pub use topology::topology;
 pub use xapi::{AccessRequest, TrustRequest, WholeAccess, access_from_proto};
 

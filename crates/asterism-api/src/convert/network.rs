@@ -56,6 +56,7 @@ pub fn network(state: &NetworkState, network: &PrivateNetwork) -> v1::Network {
         silent_pools: Vec::new(),
         firewall: network.policy().map(|policy| firewall::summary(policy)),
         subnet: subnet::of_network(network, state.clock()),
+        interfaces: subnet::interfaces(network),
         still_open: Vec::new(),
         failover_risks: Vec::new(),
         bridges: bridges.collect(),

@@ -35,6 +35,7 @@ const REQUESTABLE: &[(&str, AccessRole)] = &[
     ("delete_network", Operator),
     ("restore_network", Operator),
     ("release_network", Operator),
+    ("release_addresses", Operator),
     ("change_firewall", Operator),
     ("move_center", Operator),
     ("move_pool_center", Operator),

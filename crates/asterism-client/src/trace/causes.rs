@@ -46,6 +46,9 @@ pub fn find(
         .collect();
     verified.sort_by_key(|it| (it.severity, matches!(it.kind(), Kind::LinkDown | Kind::CutOff)));
     problems.append(&mut verified);
+    let is_explained = |end: &&VmInterface| problems.iter().any(|it| it.ports.contains(&end.port));
+    let unseen = Vec::from_iter(ends.into_iter().filter(|end| !is_explained(end)).filter_map(unseen_address));
+    problems.extend(unseen);
 
     let is_truncated = (found.broken + found.degraded + found.coming_up) as usize > found.problems.len();
     let is_unexplained = problems.iter().all(|problem| problem.severity() == Severity::Note);
@@ -75,6 +78,15 @@ pub fn waiting(VmInterface { network, host, port, .. }: &VmInterface) -> Problem
     }
 }
 
+/// The note about a guest in a subnet of which nothing shows that it has an address.
+fn unseen_address(end: &VmInterface) -> Option<Problem> {
+    let VmInterface { host, port, .. } = end;
+    let assigned = end.assigned_address.as_ref().filter(|_| end.address_in_use.is_none())?;
+    let text = format!("the guest at port {port} on {host} has neither taken {assigned} by DHCP nor used it");
+    let problem = broken(Kind::OtherAddress, Some(host), text, "check its driver and its DHCP client");
+    Some(Problem { severity: Severity::Note.into(), ports: vec![port.clone()], ..problem })
+}
+
 /// A problem of `verify`, if it affects these ends.
 fn on_path(problem: &Problem, path: &Path<'_>, ends: Ends<'_>) -> Option<Problem> {
     let mut here = ends.into_iter().filter(|end| problem.host.as_ref() == Some(&end.host));
@@ -93,11 +105,14 @@ fn on_path(problem: &Problem, path: &Path<'_>, ends: Ends<'_>) -> Option<Problem
             || here.any(|end| problem.ports.is_empty() || problem.ports.contains(&end.port));
         return applies.then(|| problem.clone());
     }
-    if matches!(problem.kind(), Kind::NoDhcp | Kind::FewAddresses) {
+    if matches!(problem.kind(), Kind::NoDhcp | Kind::FewAddresses | Kind::Unmatched) {
         // Running VMs keep their addresses.
         return None;
     }
-    if matches!(problem.kind(), Kind::NoAddress | Kind::DuplicateAddress) {
+    if matches!(
+        problem.kind(),
+        Kind::NoAddress | Kind::DuplicateAddress | Kind::OutdatedLease | Kind::OtherAddress
+    ) {
         return here.any(|end| problem.ports.contains(&end.port)).then(|| problem.clone());
     }
     let is_elsewhere = problem.is_local && here.clone().next().is_none();

@@ -74,7 +74,8 @@ pub(super) fn add_verdict(trace: &mut TraceView, verdict: FirewallVerdictView) {
 }
 
 fn end((end, interface): (&End, &v1::VmInterface), address: Option<IpAddr>) -> Option<request::End> {
-    let address = address.map(|it| it.to_string()).or_else(|| interface.assigned_address.clone());
+    let own = interface.address_in_use.as_ref().or(interface.assigned_address.as_ref());
+    let address = address.map(|it| it.to_string()).or(own.cloned());
     let v1::VmInterface { port, vm, mac, .. } = interface.clone();
     match end {
         End::Vm(_) => Some(request::End { port, vm, mac, address }),

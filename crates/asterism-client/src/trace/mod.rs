@@ -88,7 +88,8 @@ enum End {
 
 async fn find(client: &mut Client, what: &str) -> Result<End, TraceError> {
     let request = v1::ListVmsRequest { find: Some(what.to_owned()), ..Default::default() };
-    let answer = client.call(request).await?;
+    let mut answer = client.call(request).await?;
+    answer.interfaces.retain(|it| it.deleted_network.is_none());
     let id = |it: &v1::VmInterface| {
         if is_local_id(&it.vm) {
             return format!("{}/{}", it.host.split('/').next().unwrap_or_default(), it.vm);

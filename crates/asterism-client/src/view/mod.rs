@@ -47,6 +47,7 @@ pub mod upgrade;
 pub mod verification;
 pub mod vif_map;
 pub mod vm;
+pub mod vm_details;
 pub mod webhook;
 
 use asterism_api::v1;

@@ -13,10 +13,10 @@ use super::{
     pool_vm::{PoolVmView, listed},
     shape::{ConversionView, shape_word},
     sharing::SharingView,
-    subnet::SubnetView,
+    subnet::{DeclaredInterfaceView, SubnetView},
     vm::{self, VmView},
 };
-use crate::output::table::{list, names, pairs};
+use crate::output::table::{first_names, list, names, pairs};
 
 generated!("network");
 
@@ -218,6 +218,8 @@ impl View for NetworkView {
         rows.extend(self.sharing.as_ref().map(|sharing| ("tunnels", sharing.text())));
         rows.extend(self.gateway.as_ref().map(|gateway| ("gateway", gateway.line())));
         rows.extend(self.subnet.iter().flat_map(SubnetView::rows));
+        let declared = first_names(&Vec::from_iter(self.interfaces.keys().cloned()), 20);
+        rows.extend((!declared.is_empty()).then_some(("interfaces", declared)));
         rows.extend(self.firewall.as_ref().map(|firewall| ("firewall", firewall.text.clone())));
         rows.extend(self.still_open.iter().map(|text| ("still open", text.clone())));
         rows.extend(self.failover_text().map(|text| ("failover", text)));

@@ -22,7 +22,7 @@ impl Row for VmView {
         let host = self.host.clone() + &last_seen.unwrap_or_default();
         let waiting = if self.is_waiting { " (waiting)" } else { "" };
         let port = self.port.clone() + if self.error.is_empty() { waiting } else { " (no device)" };
-        [vm, &self.network, &host, &port, &self.mac, &self.all_addresses().join(","), &sent, &received]
+        [vm, &self.network_text(), &host, &port, &self.mac, &self.all_addresses().join(","), &sent, &received]
             .map(String::clone)
             .to_vec()
     }
@@ -37,10 +37,27 @@ impl View for VmView {
 }
 
 impl VmView {
-    /// The assigned address, and then the others that the guest tools report.
-    fn all_addresses(&self) -> Vec<&str> {
-        let others = self.addresses.iter().filter(|it| Some(*it) != self.assigned_address.as_ref());
-        self.assigned_address.iter().chain(others).map(String::as_str).collect()
+    /// Where other VMs reach it in its subnet: at the address in use, or else at the assigned one.
+    pub fn address(&self) -> Option<&String> {
+        self.address_in_use.as_ref().or(self.assigned_address.as_ref())
+    }
+
+    pub(super) fn network_text(&self) -> String {
+        self.deleted_network.as_ref().map_or_else(|| self.network.clone(), |name| format!("{name} (deleted)"))
+    }
+
+    /// That address, and then the others that the guest tools report.
+    fn all_addresses(&self) -> Vec<String> {
+        let own = match (&self.address_in_use, &self.assigned_address) {
+            (Some(in_use), Some(assigned)) if in_use != assigned => {
+                Some(format!("{in_use} (assigned: {assigned})"))
+            }
+            (None, Some(assigned)) => Some(format!("{assigned} (not seen)")),
+            (in_use, _) => in_use.clone(),
+        };
+        own.into_iter()
+            .chain(self.addresses.iter().filter(|it| Some(*it) != self.address()).cloned())
+            .collect()
     }
 
     pub(super) fn link(interface: &v1::VmInterface) -> String {

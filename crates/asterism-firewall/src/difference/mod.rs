@@ -267,7 +267,7 @@ fn new_addresses(old: &Firewall, new: &Firewall) -> impl Iterator<Item = Mac> {
     let (before, after) = (old.policy(), new.policy());
     let differ = (&before.routers, &before.addresses, &before.macs)
         != (&after.routers, &after.addresses, &after.macs)
-        || old.assigned != new.assigned;
+        || !old.has_same_addresses(new);
     new.members.keys().copied().filter(move |mac| {
         let has_new_ip = || {
             let (before, after) = (old.addresses_of(*mac), new.addresses_of(*mac));

@@ -130,6 +130,12 @@ pub const CLAIMS: u8 = 82;
 pub const CLAIMED: u8 = 83;
 /// Drops the ARP messages that claim the address of another VM.
 pub const OWNED: u8 = 84;
+/// Gets these messages, and fills [`CONTESTED`].
+pub const CONTESTS: u8 = 85;
+/// Learned: the addresses of other VMs that each port has claimed. No harmless claim can displace them here.
+pub const CONTESTED: u8 = 86;
+/// Learned: another MAC address from which a port has asked for an address.
+pub const ASKERS: u8 = 87;
 
 // The priorities, from the lowest. Only rules and prefixes have computed ones.
 pub const OTHERWISE: u16 = 0;

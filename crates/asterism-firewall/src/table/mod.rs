@@ -26,7 +26,7 @@ use asterism_openflow::{Action, Field, Flow, Match, Meter};
 
 use self::layout::*;
 pub use self::{
-    dhcp::{Claims, claims, claims_cookie, with_dhcp},
+    dhcp::{Claims, GuestClaims, claims, claims_cookie, with_dhcp},
     loops::with_loop_guard,
     records::pause_records,
     waiting::{LEASE_RENEWAL, waiting_lease},

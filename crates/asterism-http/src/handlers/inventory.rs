@@ -116,7 +116,7 @@ pub async fn vms(
     HostFilter(host): HostFilter,
     Find(find): Find,
 ) -> Result<List<VmView>> {
-    let answer = client.call(v1::ListVmsRequest { network, host, find }).await?;
+    let answer = client.call(v1::ListVmsRequest { network, host, find, with_addresses: false }).await?;
     Ok(List::at(answer.mark, answer.interfaces))
 }
 

@@ -60,9 +60,15 @@ impl NetworkState {
             if network.preferred_pool.is_some_and(|pool| !network.pools.contains_key(&pool)) {
                 found.push(format!("network {} prefers a pool that it does not span", network.id));
             }
-            let assigned = Vec::from_iter(network.addresses.assignments.iter().map(|(_, it)| it.address));
+            let assigned =
+                Vec::from_iter(network.addresses.assignments.iter().filter_map(|(_, it)| it.address));
             if BTreeSet::from_iter(&assigned).len() != assigned.len() {
                 found.push(format!("network {} has assigned an address twice", network.id));
+            }
+            let holders = network.addresses.assignments.holders();
+            if network.addresses.assignments.leases().any(|(mac, it)| holders.get(&it.address) != Some(&mac))
+            {
+                found.push(format!("network {} has leased an address twice", network.id));
             }
             for (pool, attachment) in &network.pools {
                 let Some(preferred) = attachment.preferred_host else { continue };

@@ -209,6 +209,12 @@ pub struct ObservedBridge {
 }
 
 impl ObservedBridge {
+    /// Whether a port only gets the copies of a mirror, as that of `ovs-tcpdump` does, and belongs to no VM.
+    pub fn is_capture(&self, port: &str) -> bool {
+        self.settings.mirror_outputs.contains(port)
+            && self.guests.get(port).is_some_and(|guest| guest.mac.is_empty() && guest.vm.is_empty())
+    }
+
     /// The network or trunk whose main bridge this is. A pool may choose the name; our own must fit.
     pub fn main_of(&self) -> Option<NetworkId> {
         self.network.filter(|id| self.owner != BridgeOwner::Ours || self.name == bridge_name(*id))

@@ -9,6 +9,7 @@ mod gateway;
 mod history;
 mod host_access;
 mod kept_drains;
+mod leases;
 mod level;
 mod mesh;
 mod omissions;

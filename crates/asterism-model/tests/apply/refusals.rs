@@ -279,6 +279,8 @@ fn cases() -> Vec<(String, Refusal)> {
     }
     cases.extend(after("(firewall) ", super::firewall::LAB, super::firewall::CASES));
     cases.extend(after("(subnet) ", super::subnet::LAB, super::subnet::CASES));
+    let removal = r#"json {"update_network":{"network":"n","change":{"interfaces":{"db":null}}}}"#;
+    cases.extend(after("(level 8) ", &format!("{}\nlevel 8", super::subnet::LAB), &[removal]));
     cases.extend(after("(shared) ", super::trunk::LAB, super::trunk::CASES));
     cases.extend(after("(adopted) ", ADOPTED, ADOPTED_CASES));
     let mut encrypting = World::of(ENCRYPTING).state;

@@ -1,10 +1,13 @@
 //! Subnets, and the addresses that their members get.
 
-use std::{collections::BTreeSet, net::Ipv4Addr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::Ipv4Addr,
+};
 
 use asterism_model::{
     Command, NetworkId, NetworkState, Operation, PrivateNetwork, Reply, Timestamp,
-    addresses::RECLAIM_AFTER_MS,
+    addresses::{GuestReport, RECLAIM_AFTER_MS, UNDO_MS},
     firewall::{Mac, Member, MemberReport},
     stored::{decode_state, encode_state},
 };
@@ -32,33 +35,41 @@ pub const CASES: &[&str] = &[
 
 const ID: NetworkId = NetworkId(1);
 
-struct Cluster(NetworkState);
+pub struct Cluster(pub NetworkState);
 
-fn mac(vm: u16) -> Mac {
+pub fn mac(vm: u16) -> Mac {
     Mac::from_bits(0x0200_0000_0000 + u64::from(vm))
 }
 
 impl Cluster {
-    fn with(options: &str) -> Self {
+    pub fn with(options: &str) -> Self {
         Self(state(&format!("pool p1\nhost p1/a 10.0.0.1\nnetwork n p1 {options}")))
     }
 
-    fn attempt(&mut self, line: &str) -> Reply {
+    pub fn attempt(&mut self, line: &str) -> Reply {
         self.0.apply(&script::parse(line, &self.0))
     }
 
-    fn run(&mut self, line: &str) {
+    pub fn run(&mut self, line: &str) {
         let reply = self.attempt(line);
         assert!(matches!(reply, Reply::Applied { .. }), "{line}: {reply:?}");
         assert_eq!(self.0.violations(), [""; 0]);
     }
 
     /// Records the VMs `vN` as present or as gone, so many milliseconds later.
-    fn record(&mut self, vms: impl IntoIterator<Item = u16>, are_present: bool, later_ms: u64) {
+    pub fn record(&mut self, vms: impl IntoIterator<Item = u16>, are_present: bool, later_ms: u64) {
         let member = |vm| are_present.then(|| Member { vm: format!("v{vm}"), ..Member::default() });
-        let networks = [(ID, vms.into_iter().map(|vm| (mac(vm), member(vm))).collect())].into();
-        let operation =
-            Operation::RecordMembers(MemberReport { epoch: self.0.epoch(), networks, ready: [ID].into() });
+        self.report(
+            vms.into_iter().map(|vm| (mac(vm), member(vm))).collect(),
+            GuestReport::default(),
+            later_ms,
+        );
+    }
+
+    pub fn report(&mut self, members: BTreeMap<Mac, Option<Member>>, guests: GuestReport, later_ms: u64) {
+        let (networks, guests) = ([(ID, members)].into(), [(ID, guests)].into());
+        let report = MemberReport { epoch: self.0.epoch(), networks, ready: [ID].into(), guests };
+        let operation = Operation::RecordMembers(report);
         self.0.apply(&Command {
             caller: None,
             request: None,
@@ -68,11 +79,11 @@ impl Cluster {
         assert_eq!(self.0.violations(), [""; 0]);
     }
 
-    fn network(&self) -> &PrivateNetwork {
+    pub fn network(&self) -> &PrivateNetwork {
         &self.0.networks()[&ID]
     }
 
-    fn addresses(&self, vms: impl IntoIterator<Item = u16>) -> Vec<Option<Ipv4Addr>> {
+    pub fn addresses(&self, vms: impl IntoIterator<Item = u16>) -> Vec<Option<Ipv4Addr>> {
         vms.into_iter().map(|vm| self.network().assigned_address(mac(vm))).collect()
     }
 }
@@ -124,18 +135,19 @@ fn an_absent_vm_loses_its_address_only_to_a_full_range_and_after_a_day() {
 fn a_pin_takes_its_address_from_another_vm_and_follows_the_name() {
     let mut cluster = Cluster::with("subnet=10.0.0.0/24");
     cluster.record(1..=2, true, 0);
-    let taken = cluster.addresses([1])[0];
+    let [taken, former] = [1, 2].map(|vm| cluster.addresses([vm])[0]);
     cluster.run(&format!("update n pin=vm:v2@{}", taken.unwrap()));
     assert_eq!(cluster.addresses([2]), [taken]);
     assert!(cluster.addresses([1])[0].is_some_and(|it| Some(it) != taken));
 
     // The VM is restored with another MAC address, while the original is still recorded.
     let copy = [(mac(0), Some(Member { vm: "v2".into(), ..Member::default() }))].into();
-    let report = MemberReport { epoch: cluster.0.epoch(), networks: [(ID, copy)].into(), ready: [].into() };
-    cluster.0 = cluster.0.after(&Operation::RecordMembers(report)).unwrap();
+    cluster.report(copy, GuestReport::default(), 0);
     assert_eq!(cluster.addresses([2]), [taken]);
     cluster.record([2], false, 0);
-    assert_eq!(cluster.addresses([0, 2]), [taken, None]);
+    assert_eq!(cluster.addresses([0, 2]), [taken, former]);
+    let settled = [(mac(0), cluster.network().addresses.assignments.get(mac(0)).unwrap().offered)].into();
+    cluster.report([].into(), GuestReport { settled, ..GuestReport::default() }, UNDO_MS);
     cluster.run("update n pin=vm:v2@-");
     assert_eq!(cluster.addresses([0]), [taken]);
 }

@@ -171,6 +171,8 @@ pub const COMMANDS: &[(&str, &str)] = &[
     ("change_firewall_extended", stories::EXTENDED_FIREWALL),
     ("record_members", stories::FIREWALL_MEMBERS),
     ("update_network_subnet", stories::SUBNET_CHANGE),
+    ("update_network_interfaces", stories::INTERFACES),
+    ("release_addresses", stories::RELEASE_ADDRESSES),
     ("release_network", "release n1"),
     ("forget_network", "forget-network n7 epoch=3"),
     (

@@ -46,7 +46,12 @@ struct Kept {
     digest: &'static str,
 }
 
-const STATES: [Kept; 24] = [
+const STATES: [Kept; 25] = [
+    Kept {
+        file: "state_leases.json",
+        history: || model::World::of(&stories::LEASES.join("\n")).state,
+        digest: "d9e5bf0351376ad77eff17b7142a6841bb1ce970fc5166ed99bce2b5396276a1",
+    },
     Kept {
         file: "state_secured.json",
         history: || model::World::of(&stories::SECURED.join("\n")).state,

@@ -375,6 +375,19 @@ pub const SUBNETS: &[&str] = &[
     "firewall n1 assigned=true\ndelete n3",
 ];
 
+pub const INTERFACES: &str = r#"json {"update_network":{"network":"n1","change":{"interfaces":{"mail":{"address":"10.7.0.7","tags":["smtp"]}}}}}"#;
+pub const RELEASE_ADDRESSES: &str = r#"json {"release_addresses":{"network":"n1","addresses":["10.7.0.3"]}}"#;
+
+/// What level 8 adds to subnets: a running guest with an earlier lease, a halted one, and an interface.
+pub const LEASES: &[&str] = &[
+    "@1000 init lab id=42365\nclaim c1\nlevel 8\npool p1",
+    "network n1 p1 subnet=10.7.0.0/24 pin=vm:db@10.7.0.2 pin=vm:gone@10.7.0.3 domain=n1.internal \
+     route=10.9.0.0/16@10.7.0.1 unrouted=tag:back reserve=10.7.0.8/30 boot-file=ipxe.efi boot-server=10.7.0.4",
+    r#"json {"record_members":{"epoch":1,"networks":{"1":{"02:00:00:00:00:01":{"vm":"u"},"02:00:00:00:00:02":{"vm":"gone"},"02:00:00:00:00:03":{"vm":"off"}}},"ready":[1]}}"#,
+    r#"json {"record_members":{"epoch":1,"networks":{"1":{"02:00:00:00:00:01":{"vm":"u","name":"db"},"02:00:00:00:00:02":null,"02:00:00:00:00:03":{"vm":"off","is_halted":true}}},"ready":[],"guests":{"1":{"in_use":["10.7.0.99"]}}}}"#,
+    INTERFACES,
+];
+
 pub const HOST_ACCESS: &str = r#"json {"record_host_access":{"epoch":1,"keys":{"1":{"own":"0202020202020202020202020202020202020202020202020202020202020202","issuer":"0101010101010101010101010101010101010101010101010101010101010101"}},"refusing":["0101010101010101010101010101010101010101010101010101010101010101",[1]]}}"#;
 
 /// What level 8 adds to hosts and firewalls.

@@ -8,7 +8,8 @@
 //! - a firewall may apply its rules to the wrong VMs, because their pool does not answer.
 //!
 //! Missing redundancy and declared maintenance are against no change. Neither is a host that does not answer:
-//! the wait names such hosts itself, and the caller decides whether to wait for them.
+//! the wait names such hosts itself, and the caller decides whether to wait for them. No change waits for
+//! guests to renew their leases, which takes minutes.
 
 use std::collections::BTreeSet;
 
@@ -60,6 +61,7 @@ impl<'a> Change<'a> {
     pub fn obstacles(&self, all: Vec<Assessed<'_>>) -> Vec<Problem> {
         let found = all.into_iter().map(|it| it.problem);
         let found = found.filter(|it| stops_traffic(it) || has_old_labels(it));
+        let found = found.filter(|it| it.kind != Kind::OutdatedLease);
         let mut found = Vec::from_iter(found.filter(|it| self.is_seen(it) && self.touches(it)));
         found.sort();
         found

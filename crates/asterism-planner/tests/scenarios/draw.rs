@@ -252,6 +252,7 @@ fn elections(state: &NetworkState, after: u64) -> Vec<String> {
             | EventKind::NetworkCreated { .. }
             | EventKind::NetworkUpdated { .. }
             | EventKind::NetworkExtended { .. }
+            | EventKind::AddressChanged { .. }
             | EventKind::MacAddressMoved { .. }
             | EventKind::FirewallRulesLost { .. }
             | EventKind::NetworkConverted { .. }

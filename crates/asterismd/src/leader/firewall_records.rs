@@ -1,5 +1,5 @@
-//! Records the VMs of networks with a firewall or a subnet, and the bridges that had lost their rules, beside
-//! the leader's loop.
+//! Records the VMs of networks with a firewall or a subnet, the leases that their guests have given up, and
+//! the bridges that had lost their rules, beside the leader's loop.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -9,7 +9,7 @@ use asterism_raft::Replica;
 use tokio::time::{Instant, sleep};
 use tracing::debug;
 
-use super::{LeaderWatch, PROPOSAL_DEADLINE};
+use super::{LeaderWatch, LeadingView, PROPOSAL_DEADLINE, firewall::Guests};
 use crate::base::clock::Clock;
 
 /// The shortest time between two reports.
@@ -22,19 +22,23 @@ const REST: u32 = 5;
 pub(super) async fn record(replica: Replica, clock: Clock, mut view: LeaderWatch) {
     let mut tracker = MemberTracker::default();
     let mut recorded_lapses = BTreeMap::new();
-    let mut has_waiting_vms = false;
+    let mut waits_for_guests = false;
     loop {
-        tokio::select! {
-            changed = view.changed() => if changed.is_err() { return },
-            () = sleep(POLL), if tracker.is_waiting() || has_waiting_vms => {}
-        }
+        let has_news = tokio::select! {
+            changed = view.changed() => if changed.is_err() { return } else { true },
+            () = sleep(POLL), if tracker.is_waiting() || waits_for_guests => tracker.is_waiting(),
+        };
+        let has_news = has_news || view.has_changed().unwrap_or_default();
         let (start, shown) = (Instant::now(), view.borrow_and_update().clone());
         let leading = shown.leading.as_ref().filter(|it| it.lost_changes.is_empty() && !it.suspects_loss);
         let report = leading.and_then(|it| {
             let state = replica.read_stale().state;
-            has_waiting_vms = state.networks().values().any(|network| network.next_reclaim().is_some());
-            let report = tracker.report(&state, it.epoch, &it.lanes, &it.pool_pictures(), clock.heard());
-            report.or_else(|| has_waiting_vms.then(|| reclaim(&state, it.epoch, clock.wall()))?)
+            let members = has_news
+                .then(|| tracker.report(&state, it.epoch, &it.lanes, &it.pool_pictures(), clock.heard()));
+            let mut report =
+                members.flatten().unwrap_or(MemberReport { epoch: it.epoch, ..MemberReport::default() });
+            waits_for_guests = add_subnets(&mut report, &state, it, clock.wall());
+            (!report.networks.is_empty()).then_some(report)
         });
         let mut pause = start.elapsed() * REST;
         if let Some(report) = report {
@@ -65,10 +69,27 @@ pub(super) async fn record(replica: Replica, clock: Clock, mut view: LeaderWatch
     }
 }
 
-/// A report without changes for the networks in which a VM can now get the address of an absent one. Only a
-/// command makes the state assign addresses.
-fn reclaim(state: &NetworkState, epoch: u64, now: Timestamp) -> Option<MemberReport> {
-    let due = state.networks().values().filter(|network| network.next_reclaim().is_some_and(|at| at <= now));
-    let networks = BTreeMap::from_iter(due.map(|network| (network.id, BTreeMap::new())));
-    (!networks.is_empty()).then(|| MemberReport { epoch, networks, ready: Default::default() })
+/// Adds the networks in which a guest has followed a change, or a VM can now get the address of an absent
+/// one. Only a command makes the state assign addresses. Returns whether any network waits for either.
+fn add_subnets(
+    report: &mut MemberReport,
+    state: &NetworkState,
+    leading: &LeadingView,
+    now: Timestamp,
+) -> bool {
+    let mut is_waiting = false;
+    for network in state.networks().values().filter(|network| network.subnet().is_some()) {
+        let reclaim = network.next_reclaim();
+        let is_changing = network.addresses.assignments.iter().any(|(_, it)| !it.earlier.is_empty());
+        is_waiting |= reclaim.is_some() || is_changing;
+        let has_news = report.networks.contains_key(&network.id) || reclaim.is_some_and(|at| at <= now);
+        let is_wanted = network.addresses.has_leases() && (has_news || is_changing);
+        let guests =
+            is_wanted.then(|| Guests::of(state, leading, network)).flatten().map(|it| it.report(now));
+        if has_news || guests.as_ref().is_some_and(|it| !it.settled.is_empty()) {
+            report.networks.entry(network.id).or_default();
+            report.guests.extend(guests.map(|guests| (network.id, guests)));
+        }
+    }
+    is_waiting
 }

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use asterism_lab::{Daemon, Lab, OFFICE, Result, Tool, Underlay, wait};
+use asterism_lab::{Daemon, Lab, OFFICE, Result, Tool, Underlay, dhcp, frames::FrameSocket, wait};
 
 use super::{
     super::stage::{self, CALM, PATIENCE, end_to_end, wait_for_output},
@@ -111,16 +111,49 @@ fn external_a_vm_in_another_pool_gets_its_address_from_the_vlan() {
     }
     end_to_end!(|| {
         let lab = joined(0)?;
-        let mut dnsmasq = Command::new("dnsmasq");
-        dnsmasq.args(["--no-daemon", "--conf-file=/dev/null", "--port=0", "--leasefile-ro", "--no-ping"]);
-        dnsmasq.arg("--dhcp-range=192.168.7.100,192.168.7.100");
-        let _server = Daemon::start("dnsmasq", dnsmasq, &lab.netns(OFFICE)?, &lab.dir().join("dnsmasq.log"))?;
+        let _server = start_dhcp_server(&lab)?;
         let client = Tool::new("busybox").args("udhcpc -i eth0 -f -q -n -t 20 -T 1 -s /bin/true".split(' '));
         let answer =
             client.inside(lab.vm(&vm_on(FAR))?.netns()).deadline(PATIENCE).output("asking for a lease")?;
         assert!(answer.stderr.contains("lease of 192.168.7.100"), "{}", answer.stderr);
         Ok(())
     });
+}
+
+#[test]
+fn external_a_subnet_and_the_dhcp_server_of_the_vlan_do_not_meet() {
+    if !stage::are_installed(&["dnsmasq", "busybox"]) {
+        return;
+    }
+    end_to_end!(|| {
+        let mut lab = joined(0)?;
+        let _server = start_dhcp_server(&lab)?;
+        let add = "network update blue --subnet 192.168.7.0/24 --router 192.168.7.254 --yes --wait verified";
+        wait_for_output(&lab, add, 3, "range")?;
+        lab.ctl(&format!("{add} --range 192.168.7.200-192.168.7.220"))?;
+        let office = lab.netns(OFFICE)?;
+        let listener = FrameSocket::open(&office, "eth0")?;
+        lab.add_new_guest("web", FAR, "blue")?;
+        let web = lab.start_dhcp("web")?.cidr;
+        assert!((200..220).contains(&web.address.octets()[3]), "{web}");
+        wait::until("the VLAN reaches the VM", PATIENCE, || {
+            office.ping(web.address.into())?.then_some(()).ok_or(String::new())
+        })?;
+        let heard = Vec::from_iter(listener.take());
+        assert!(!heard.is_empty() && !heard.iter().any(|it| dhcp::is_dhcp(it)), "{heard:?}");
+
+        let announce =
+            format!("ip address add {web} dev eth0; busybox arping -U -c 2 -I eth0 {}", web.address);
+        Tool::new("sh").args(["-c", &announce]).inside(&office).output("taking the VM's address")?;
+        stage::wait_for_text(&lab, "alarm list", &format!("{} is assigned to vm-web", web.address)).map(drop)
+    });
+}
+
+fn start_dhcp_server(lab: &Lab) -> Result<Daemon> {
+    let mut dnsmasq = Command::new("dnsmasq");
+    dnsmasq.args(["--no-daemon", "--conf-file=/dev/null", "--port=0", "--leasefile-ro", "--no-ping"]);
+    dnsmasq.arg("--dhcp-range=192.168.7.100,192.168.7.100");
+    Daemon::start("dnsmasq", dnsmasq, &lab.netns(OFFICE)?, &lab.dir().join("dnsmasq.log"))
 }
 
 fn wait_until_no_patch_is_left(lab: &Lab) -> Result<()> {

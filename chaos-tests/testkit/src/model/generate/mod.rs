@@ -9,15 +9,17 @@ use std::collections::BTreeMap;
 use super::xapi;
 use asterism_model::{
     AccessRole, Caller, Cause, CertificateFingerprint, ClusterId, Command, Datapath, DirectoryId, Drain,
-    DrainExtent, FeatureLevel, Guard, Host, HostChange, HostId, HostInventory, HostRef, HostSpec, Invitation,
-    MemberChange, MemberRole, Mode, Name, NetworkId, NetworkState, NextCenter, NextPool, NodeId, Operation,
+    DrainExtent, FeatureLevel, Guard, Host, HostChange, HostId, HostInventory, HostSpec, Invitation,
+    MemberChange, MemberRole, Mode, NetworkId, NetworkState, NextCenter, NextPool, NodeId, Operation,
     OvsdbEndpoint, PoolId, PoolInventory, PrivateNetwork, RequestId, SealedSecret, SessionId, SettingsChange,
-    Shape, StarPlan, Timestamp, TopologyPlan, Transport, TransportChange, TransportName, Uplinks, Vni,
-    Wiring, XapiUuid, pool_report::PoolReport, stored::encode_state,
+    Shape, StarPlan, Timestamp, TopologyPlan, Transport, TransportChange, Uplinks, Vni, Wiring, XapiUuid,
+    pool_report::PoolReport, stored::encode_state,
 };
+use names::{host_name, host_ref, name, network_name, one_of, pool_name, transport_named};
 use networks::{network_change, network_spec, plain_network, start_sharing, tunnels, vni};
 use proptest::{collection, option, prelude::*, sample};
 
+mod names;
 mod networks;
 
 /// The last has no host at first.
@@ -36,6 +38,7 @@ pub struct Step {
 }
 
 #[derive(Debug, Clone)]
+#[expect(clippy::large_enum_variant, reason = "most drafts are operations")]
 pub enum Draft {
     Operation(Operation),
     /// What the XAPI of the pool at that place of the list says: those of `HOSTS` that it has, with the place
@@ -100,7 +103,8 @@ impl Step {
                     pool,
                     epoch: state.epoch().saturating_sub(*epoch_lag),
                     inventory: PoolInventory {
-                        imported: [].into(), taken: [].into(),
+                        imported: [].into(),
+                        taken: [].into(),
                         uuid,
                         master: XapiUuid(1),
                         networks: [].into(),
@@ -469,32 +473,4 @@ fn host_spec(host: &str, address: std::net::IpAddr, mtu: u16) -> HostSpec {
         datapath: Datapath::System,
         transports: [(transport_named("lan"), Transport { address, mtu, outside: None })].into(),
     }
-}
-
-fn host_ref() -> impl Strategy<Value = HostRef> {
-    (pool_name(), host_name()).prop_map(|(pool, host)| HostRef { pool, host })
-}
-
-fn pool_name() -> impl Strategy<Value = Name> {
-    prop_oneof![4 => one_of(&POOLS), 1 => Just(name("px"))]
-}
-
-fn host_name() -> impl Strategy<Value = Name> {
-    one_of(&HOSTS)
-}
-
-fn network_name() -> impl Strategy<Value = Name> {
-    one_of(&NETWORKS)
-}
-
-fn one_of(names: &'static [&'static str]) -> impl Strategy<Value = Name> {
-    prop_oneof![60 => sample::select(names), 1 => Just("nobody")].prop_map(name)
-}
-
-fn name(text: &str) -> Name {
-    text.parse().unwrap()
-}
-
-fn transport_named(text: &str) -> TransportName {
-    text.parse().unwrap()
 }

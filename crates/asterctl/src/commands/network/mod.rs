@@ -135,7 +135,7 @@ impl Show {
             NetworkFormat::Json => item(Format::Json)?,
             NetworkFormat::Yaml => item(Format::Yaml)?,
             NetworkFormat::Libvirt => attach::libvirt(&network)?,
-            NetworkFormat::Proxmox => attach::proxmox(&network)?,
+            NetworkFormat::Proxmox => attach::proxmox(&network, None)?,
             NetworkFormat::OvsVsctl => attach::ovs_vsctl(&network)?,
         })
     }

@@ -10,6 +10,7 @@ use crate::{output::Format, view::network::NetworkView};
 fn network() -> NetworkView {
     let attachment = v1::PoolAttachment { transport: "storage".into(), preferred_host: Some("a".into()) };
     NetworkView::from(v1::Network {
+        interfaces: Default::default(),
         subnet: None,
         vm_count: None,
         vm_interfaces: Vec::new(),

@@ -127,6 +127,12 @@ kinds! {
     FewAddresses: Networks;
     /// Two running VMs use one address of a subnet.
     DuplicateAddress: Networks;
+    /// A running VM has yet to follow a change of its subnet.
+    OutdatedLease: Networks;
+    /// A machine uses an address that is not assigned to it, or a VM does not use its own. This is a note.
+    OtherAddress: Networks;
+    /// A pin or a rule names no VM. This is a note.
+    Unmatched: Networks;
 
     // The health checks find the rest, and word their remedies themselves.
     NotInitialised: QuorumCritical;
@@ -197,7 +203,16 @@ impl Kind {
 
     /// Whether the problem is one of a subnet. Such a problem never concerns tunnels either.
     pub fn is_about_subnet(self) -> bool {
-        matches!(self, Self::NoAddress | Self::NoDhcp | Self::FewAddresses | Self::DuplicateAddress)
+        matches!(
+            self,
+            Self::NoAddress
+                | Self::NoDhcp
+                | Self::FewAddresses
+                | Self::DuplicateAddress
+                | Self::OutdatedLease
+                | Self::OtherAddress
+                | Self::Unmatched
+        )
     }
 
     /// Whether test packets detect this kind.

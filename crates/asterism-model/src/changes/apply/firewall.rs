@@ -6,7 +6,11 @@ use crate::{
     state::{
         NetworkState,
         cluster::level::FeatureLevel,
-        networks::firewall::{FirewallChange, MAX_MEMBERS, MemberReport},
+        networks::{
+            addresses::Assignments,
+            firewall::{FirewallChange, MAX_MEMBERS, MemberReport},
+            network::PrivateNetwork,
+        },
         records::event::EventKind,
         requests::{command::Effect, refusal::Refusal},
     },
@@ -20,7 +24,7 @@ impl NetworkState {
             .applied_to(before, self.level)
             .map_err(|problem| Refusal::Firewall { network: network.name.clone(), problem })?;
         if after.as_ref() != before {
-            network.set_policy(after, self.clock);
+            network.set_policy(after, self.moment());
             network.revision = self.raise_revision();
             self.record_event(EventKind::NetworkUpdated { network: network.name.clone() });
             self.networks.insert(network.id, network);
@@ -32,7 +36,7 @@ impl NetworkState {
     /// no row depends on members.
     pub(super) fn record_members(&mut self, report: &MemberReport) -> ApplyResult {
         self.require_epoch(report.epoch)?;
-        let mut moves = Vec::new();
+        let (mut moves, moment) = (Vec::new(), self.moment());
         for (id, changes) in &report.networks {
             let Some(network) = self.networks.get_mut(id) else { continue };
             let name = network.name.clone();
@@ -50,7 +54,10 @@ impl NetworkState {
                     firewall.members.insert(*mac, member.clone());
                 }
             }
-            network.assign_addresses(self.clock);
+            report.guests.get(id).into_iter().for_each(|guests| network.addresses.take_report(guests));
+            let before = network.addresses.assignments.clone();
+            network.assign_addresses(moment);
+            moves.extend(renumberings(network, &before));
         }
         if self.level >= FeatureLevel::FIREWALL_EVENTS {
             moves.into_iter().for_each(|event| self.record_event(event));
@@ -70,4 +77,15 @@ impl NetworkState {
         }
         Ok(Effect::Done)
     }
+}
+
+/// An event for each running VM that has got another address, although no operator has changed the network.
+fn renumberings(network: &PrivateNetwork, before: &Assignments) -> Vec<EventKind> {
+    let Some(record) = network.member_record() else { return Vec::new() };
+    let had_lease = before.iter().filter(|(mac, it)| it.offered.is_some() && record.runs(*mac));
+    let events = had_lease.filter_map(|(mac, old)| {
+        let (from, to) = old.address.zip(network.assigned_address(mac)).filter(|(from, to)| from != to)?;
+        Some(EventKind::AddressChanged { network: network.name.clone(), vm: record.label(mac), from, to })
+    });
+    events.collect()
 }

@@ -20,6 +20,9 @@ impl NetworkState {
         if is_reached(FeatureLevel::SAFE_FIREWALLS) {
             self.close_firewalls();
         }
+        if is_reached(FeatureLevel::LEASES) {
+            self.begin_leases();
+        }
         if is_reached(FeatureLevel::SHARED_BY_DEFAULT) {
             self.settings.default_tunnels = TunnelMode::Shared;
             self.end_fast_detection();
@@ -44,6 +47,15 @@ impl NetworkState {
             network.firewall = network.firewall.map(|it| it.with_policy(closed(it.policy())));
             network.member_record_mut().into_iter().for_each(|record| record.is_hardened = true);
             network.revision = revision;
+            self.networks.insert(network.id, network);
+        }
+    }
+
+    /// Guests are taken to have the addresses that are assigned to them.
+    fn begin_leases(&mut self) {
+        for mut network in Vec::from_iter(self.networks.values().filter(|it| it.subnet().is_some()).cloned())
+        {
+            network.assign_addresses(self.moment());
             self.networks.insert(network.id, network);
         }
     }

@@ -236,6 +236,7 @@ impl NetworkState {
             }
             Operation::Batch(batch) => self.apply_batch(batch),
             Operation::AdoptNetworks { networks } => self.adopt_networks(networks),
+            Operation::ReleaseAddresses { network, addresses } => self.release_addresses(network, addresses),
             Operation::ReleaseNetwork { network } => self.release_network(network),
             Operation::BindGateway { network, epoch, gateway } => {
                 self.bind_gateway(*network, *epoch, gateway)

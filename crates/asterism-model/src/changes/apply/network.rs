@@ -16,7 +16,7 @@ use crate::{
         NetworkState,
         cluster::level::FeatureLevel,
         networks::{
-            addresses::Addresses,
+            addresses::{Addresses, interfaces},
             exclusions::{CheckedPart, NetworkOption},
             network::{PoolAttachment, PrivateNetwork, Shape, Vni},
             options::{updated, with_options},
@@ -96,6 +96,10 @@ impl NetworkState {
         self.check_pools(&network)?;
         self.check_shape(None, &network)?;
         self.check_gateway(None, &network)?;
+        self.change_interfaces(
+            &mut network,
+            &interfaces::changes_between(&BTreeMap::new(), &spec.interfaces),
+        )?;
         self.admit_subnet(&mut network)?;
         self.check_encryption(&network)?;
         self.check_fit(&network, self.hosts_in(&network))?;
@@ -145,6 +149,7 @@ impl NetworkState {
         if let Some(subnet) = &change.subnet {
             change_subnet(&mut network, subnet.as_deref())?;
         }
+        self.change_interfaces(&mut network, &change.interfaces)?;
         for pool in &change.remove_pools.iter().collect::<BTreeSet<_>>() {
             if change.set_pools.contains_key(*pool) {
                 return Err(Refusal::PoolSetAndRemoved { pool: (*pool).clone() });

@@ -131,7 +131,7 @@ impl NetworkState {
             let record = self.deleted.iter().find(|it| it.identity.id == identity.id);
             network.vni_number = record.and_then(|it| it.vni_number);
             network.addresses.assignments = record.map(|it| it.assignments.clone()).unwrap_or_default();
-            network.set_policy(self.deleted_policy(identity.id).map(|it| Policy::clone(it)), self.clock);
+            network.set_policy(self.deleted_policy(identity.id).map(|it| Policy::clone(it)), self.moment());
         }
         next.topologies
             .extend(self.conversion_of(identity.id, &spec).map(|topology| (identity.id, topology)));

@@ -12,9 +12,10 @@ use crate::{
     changes::apply::{MAX_HOSTS, MAX_NETWORKS, MAX_POOLS},
     state::{
         NetworkState,
+        cluster::level::FeatureLevel,
         cluster::settings::ClusterSettings,
         networks::{
-            addresses::Subnet,
+            addresses::{Subnet, interfaces},
             network::PrivateNetwork,
             options::{made_explicit, unless_default, with_options},
             trunk::TunnelMode,
@@ -54,6 +55,10 @@ impl Configuration {
         for network in &mut all.networks {
             network.firewall.get_or_insert(FirewallConfig::NONE).make_explicit();
             network.tunnels.get_or_insert(TunnelMode::Own);
+            // An older version would refuse the key.
+            if state.level >= FeatureLevel::LEASES {
+                network.interfaces.get_or_insert_default();
+            }
             with_options!(network = made_explicit(network));
         }
         let ClusterSettings {
@@ -89,10 +94,13 @@ impl Configuration {
                 return Err(Refusal::TooMany { what: what.into(), limit });
             }
         }
-        self.networks.iter().try_for_each(|NetworkConfig { name, firewall, subnet, .. }| {
+        self.networks.iter().try_for_each(|NetworkConfig { name, firewall, subnet, interfaces, .. }| {
             let resource = || Resource::Network(name.clone());
             if let Some(Err(problem)) = subnet.as_ref().map(Subnet::check_limits) {
                 return Err(Refusal::Subnet { network: name.clone(), problem }.of(&resource()));
+            }
+            if let Some(Err(problem)) = interfaces.as_ref().map(interfaces::check_limits) {
+                return Err(Refusal::Interfaces { network: name.clone(), problem }.of(&resource()));
             }
             let Some(policy) = firewall.as_ref().and_then(FirewallConfig::written) else { return Ok(()) };
             let refuse = |problem| Refusal::Firewall { network: name.clone(), problem };
@@ -229,6 +237,7 @@ impl NetworkConfig {
                 .contains(&TunnelMode::Shared)
                 .then_some(network.tunnels),
             subnet: network.subnet().cloned(),
+            interfaces: Some(interfaces::configs(&network.addresses.interfaces)).filter(|it| !it.is_empty()),
             firewall: network.policy().map(|policy| FirewallConfig::of(policy.clone())),
             ..unless_default(network)
         });

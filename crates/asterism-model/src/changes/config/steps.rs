@@ -15,7 +15,7 @@ use crate::{
         NetworkState,
         cluster::settings::SettingsChange,
         networks::{
-            addresses::SubnetChange,
+            addresses::{SubnetChange, interfaces},
             deleted::DeletedNetwork,
             firewall::{Edit, FirewallChange, Policy},
             network::{PrivateNetwork, Shape},
@@ -326,6 +326,9 @@ impl StepCollector<'_> {
             tunnels: wanted.tunnels.filter(|it| *it != current.tunnels.unwrap_or_default()),
             subnet: changed(&current.subnet, &wanted.subnet)
                 .map(|subnet| subnet.map(|it| SubnetChange::between(current.subnet.as_ref(), &it).into())),
+            interfaces: (wanted.interfaces.as_ref())
+                .map(|new| interfaces::changes_between(&current.interfaces.clone().unwrap_or_default(), new))
+                .unwrap_or_default(),
             ..NetworkChange::default()
         };
         with_options!(change = difference(current, wanted));
@@ -373,6 +376,7 @@ impl NetworkConfig {
             gateway: self.gateway.clone(),
             tunnels: self.tunnels,
             subnet: self.subnet.clone().map(Box::new),
+            interfaces: self.interfaces.clone().unwrap_or_default(),
             ..or_default(self)
         }))
     }

@@ -22,7 +22,7 @@ use crate::{
     state::{
         cluster::settings::SettingsConfig,
         networks::{
-            addresses::Subnet,
+            addresses::{InterfaceConfig, Subnet},
             gateway::Gateway,
             network::{Detection, Encapsulation, Resilience, Shape, Vni, is_default},
             options::with_options,
@@ -177,6 +177,10 @@ with_options! {
         /// The addresses that DHCP gives to the VMs. If omitted, the network has no subnet.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub subnet: Option<Subnet>,
+        /// The declared interfaces of VMs, by name. If omitted, a network keeps them; `{}` removes all.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        #[schemars(with = "Option<BTreeMap<String, InterfaceConfig>>")]
+        pub interfaces: Option<BTreeMap<Name, InterfaceConfig>>,
         /// Replaces the firewall; `none` removes it. If omitted, a network keeps its firewall.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub firewall: Option<FirewallConfig>,

@@ -29,7 +29,10 @@ use serde::{Deserialize, Serialize};
 use crate::state::{
     NetworkState,
     networks::network::Detection,
-    requests::{command::Operation, refusal::Refusal},
+    requests::{
+        command::{NetworkSpec, Operation},
+        refusal::Refusal,
+    },
 };
 
 /// A number that says which features all controllers understand.
@@ -126,6 +129,7 @@ features! {
     8 as CUT_LISTS, "marking an incomplete list of a host's VMs", has_cut_list;
     8 as IMPORTS, "networks and bridges that have come into a pool from elsewhere", has_imports;
     8 as HOST_ACCESS, "replacing the hosts' CA, and knowing hosts by their keys", is_about_host_access;
+    8 as LEASES, "declared interfaces, the newer settings of subnets, and following guests' leases", is_about_leases;
 
     // No operation needs the rest. An older leader would neither add nor remove these rows.
     8 as BARRIERS, "keeping hosts out of their networks, and ports shut while a switch lacks its rules", |_| false;
@@ -140,6 +144,26 @@ features! {
 
 fn has_imports(operation: &Operation) -> bool {
     matches!(operation, Operation::RecordInventory { inventory, .. } if !inventory.imported.is_empty() || !inventory.taken.is_empty())
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "no other operation concerns addresses")]
+fn is_about_leases(operation: &Operation) -> bool {
+    let in_spec = |spec: &NetworkSpec| {
+        !spec.interfaces.is_empty() || spec.subnet.as_ref().is_some_and(|it| it.has_newer_settings())
+    };
+    match operation {
+        Operation::CreateNetwork(spec) => in_spec(spec),
+        Operation::RestoreNetwork { from, .. } => from.as_ref().is_some_and(|it| in_spec(&it.spec)),
+        Operation::UpdateNetwork { change, .. } => {
+            !change.interfaces.is_empty() || change.subnet.iter().flatten().any(|it| it.has_newer_settings())
+        }
+        Operation::RecordMembers(report) => {
+            let mut members = report.networks.values().flat_map(|it| it.values().flatten());
+            !report.guests.is_empty() || members.any(|member| member.is_halted)
+        }
+        Operation::ReleaseAddresses { .. } => true,
+        _ => false,
+    }
 }
 
 fn is_about_host_access(operation: &Operation) -> bool {

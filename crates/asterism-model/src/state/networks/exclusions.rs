@@ -71,7 +71,10 @@ pub const EXCLUSIONS: &[Exclusion] = {
         },
         exclude(Gateway, Mesh, "a mesh has no root to join to the VLAN; use `--shape stars`"),
         exclude(Gateway, Adopted, "an adopted network keeps the tunnels of Xen Orchestra; create a new one"),
-        exclude(Subnet, Gateway, "behind a gateway, the site hands out the addresses"),
+        Exclusion {
+            holds_at: |level| level < FeatureLevel::LEASES,
+            ..exclude(Subnet, Gateway, "behind a gateway, the site hands out the addresses")
+        },
         exclude(Mesh, Adopted, "an adopted network keeps its shape"),
         exclude(Encryption, Adopted, "an adopted network keeps the tunnels of Xen Orchestra"),
         exclude(Encryption, Nat, "IPsec through NAT is not supported"),

@@ -3,6 +3,7 @@
 pub mod alarms;
 pub mod audit;
 pub mod event;
+mod event_text;
 pub mod history;
 pub mod host_record;
 pub mod role_text;

@@ -11,7 +11,7 @@ use crate::{
     },
     state::{
         networks::{
-            addresses::{Subnet, SubnetChange},
+            addresses::{InterfaceChanges, InterfaceConfig, Subnet, SubnetChange},
             gateway::Gateway,
             network::{Detection, Encapsulation, Resilience, Shape, Vni, is_default},
             options::{updated, with_options},
@@ -108,6 +108,8 @@ with_options! {
         pub tunnels: Option<TunnelMode>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub subnet: Option<Box<Subnet>>,
+        #[serde(default, skip_serializing_if = "is_default")]
+        pub interfaces: BTreeMap<Name, InterfaceConfig>,
     }
 }
 
@@ -128,6 +130,7 @@ impl NetworkSpec {
             gateway: None,
             tunnels: None,
             subnet: None,
+            interfaces: BTreeMap::new(),
             ..Default
         })
     }
@@ -192,6 +195,8 @@ with_options! {
         /// `Some(None)` removes the subnet.
         #[serde(default, skip_serializing_if = "Option::is_none", with = "double_option")]
         pub subnet: Option<Option<Box<SubnetChange>>>,
+        #[serde(default, skip_serializing_if = "is_default")]
+        pub interfaces: InterfaceChanges,
     }
 }
 

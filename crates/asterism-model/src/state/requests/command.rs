@@ -245,6 +245,11 @@ pub enum Operation {
     ChangeFirewall(FirewallChange),
     /// Records changes of the VMs in networks with a firewall or a subnet, and assigns their addresses.
     RecordMembers(MemberReport),
+    /// Frees addresses of absent VMs at once, and those that running VMs have only by an earlier lease.
+    ReleaseAddresses {
+        network: Name,
+        addresses: BTreeSet<std::net::Ipv4Addr>,
+    },
     /// The leader found a bridge without the flows of its firewall.
     RecordLostRules {
         epoch: u64,

@@ -45,6 +45,7 @@ impl Resource {
             Operation::CreateNetwork(spec) => Self::Network(spec.name.clone()),
             Operation::ChangeFirewall(change) => Self::Network(change.network.clone()),
             Operation::UpdateNetwork { network, .. }
+            | Operation::ReleaseAddresses { network, .. }
             | Operation::DeleteNetwork { network }
             | Operation::RestoreNetwork { network, .. }
             | Operation::RenameNetwork { to: network, .. } => Self::Network(network.clone()),

@@ -2,7 +2,7 @@
 
 use asterism_model::{HostId, Mode, unseen::Opening};
 
-use super::{Harm, Inspector, Kind, Place};
+use super::{Harm, Inspector, Kind, Place, Problem, Severity};
 use crate::{
     base::scope::Scope,
     diagnosis::{
@@ -56,7 +56,9 @@ impl Inspector<'_> {
                 Removal::Network(network) | Removal::Pool(network, _) => Place::network(network),
                 Removal::Host(host) => Place::host(host),
             };
-            self.report_with(Harm::Risk, Kind::Stranded, place, text, remedy);
+            // The VMs are cut off, but each network that is left works.
+            let problem = place.problem(Harm::Loss, Kind::Stranded, text, remedy);
+            self.verification.problems.push(Problem { severity: Severity::Degraded, ..problem });
         }
     }
 

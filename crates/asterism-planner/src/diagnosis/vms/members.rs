@@ -7,9 +7,10 @@
 //! | is on a host or in a pool that does not answer | it stays |
 //! | is halted, or missing while all hosts and pools answer | a running VM with its address replaces it |
 //! | is missing, and may have moved to where nothing answers | it is replaced after `MEMBER_ABSENCE` |
-//! | is missing for that long, and all answer | it is forgotten |
+//! | is missing for that long, and all answer but lost hosts | it is forgotten |
 //!
-//! The first row that fits counts. A host is *lost* if it does not answer, and no tunnel leads to it.
+//! The first row that fits counts. A host is *lost* if it does not answer, and no tunnel leads to it. In a
+//! network with leases, a holder that is halted or missing is also marked as halted.
 
 use std::{
     cell::LazyCell,
@@ -57,7 +58,7 @@ impl MemberTracker {
         now: Tick,
     ) -> Option<MemberReport> {
         let earlier = std::mem::take(self);
-        let mut report = MemberReport { epoch, networks: BTreeMap::new(), ready: BTreeSet::new() };
+        let mut report = MemberReport { epoch, ..MemberReport::default() };
         let mut bytes = 0;
         let all_ports = LazyCell::new(|| {
             let mut all: BTreeMap<NetworkId, Vec<VmPort<'_>>> = BTreeMap::new();
@@ -66,6 +67,7 @@ impl MemberTracker {
         });
         for (&id, network) in state.networks().iter() {
             let Some(firewall) = network.member_record() else { continue };
+            let has_leases = network.subnet().is_some() && network.addresses.has_leases();
             let mut census = NetworkCensus::default();
             census.add_pools(state, network, firewall, pools);
             census.add_hosts(state, network, lanes);
@@ -87,9 +89,15 @@ impl MemberTracker {
                     now >= since + HOLDER_LOSS
                 });
                 let holder = successor.or(holder);
-                if holder != recorded && bytes < MAX_REPORT_BYTES {
+                let is_halted = holder.is_some_and(|it| has_leases && census.is_halted(mac, it));
+                let is_same = match (holder, recorded) {
+                    (Some(new), Some(old)) => new.is_same_vm_as(old) && is_halted == old.is_halted,
+                    (new, old) => new == old,
+                };
+                if !is_same && bytes < MAX_REPORT_BYTES {
                     bytes += size_in_report(holder);
-                    report.networks.entry(id).or_default().insert(mac, holder.cloned());
+                    let holder = holder.map(|it| Member { is_halted, ..it.clone() });
+                    report.networks.entry(id).or_default().insert(mac, holder);
                 }
             }
             if !firewall.is_ready {
@@ -120,6 +128,8 @@ struct NetworkCensus {
     silent_hosts: BTreeMap<HostId, SilentHost>,
     /// Whether a host does not answer, and no pool lists its VMs.
     has_silent_static_host: bool,
+    /// Whether such a host is not lost, so that a VM may have moved there.
+    has_hiding_host: bool,
     /// Whether the leader is still connecting to a host whose VMs no pool lists.
     has_untried_host: bool,
 }
@@ -183,7 +193,8 @@ impl NetworkCensus {
                 let Some(uuid) = vm.uuid.filter(|_| vm.kind == VmKind::Vm) else { continue };
                 for (&mac, &runs) in &vm.macs {
                     let (name, tags) = (vm.label.clone(), tags_of(vm));
-                    let member = Member { vm: uuid.to_string(), name, tags, pool: Some(pool), host: None };
+                    let member =
+                        Member { vm: uuid.to_string(), name, tags, pool: Some(pool), ..Member::default() };
                     self.sightings.entry(mac).or_default().push(VmSighting {
                         member,
                         runs,
@@ -203,6 +214,7 @@ impl NetworkCensus {
                 let is_lost = lane.is_some_and(|lane| !lane.is_untried()) && !signs_of_life.cover(host);
                 self.silent_hosts.insert(host.id, SilentHost { pool: host.pool, is_lost });
                 self.has_silent_static_host |= host.xapi.is_none();
+                self.has_hiding_host |= host.xapi.is_none() && !is_lost;
                 self.has_untried_host |= host.xapi.is_none() && lane.is_none_or(LaneStatus::is_untried);
             }
         }
@@ -264,6 +276,21 @@ impl NetworkCensus {
             || member.host.is_some_and(|host| self.silent_hosts.contains_key(&host))
     }
 
+    /// Whether a VM that no picture shows runs nowhere.
+    fn is_complete(&self) -> bool {
+        self.silent_pools.is_empty() && !self.has_hiding_host
+    }
+
+    /// Whether the holder of an address is known not to run. Without evidence, it stays as it is recorded.
+    fn is_halted(&self, mac: Mac, holder: &Member) -> bool {
+        let mut own =
+            self.sightings.get(&mac).into_iter().flatten().filter(|it| it.member.vm == holder.vm).peekable();
+        match own.peek() {
+            Some(_) => own.all(|it| !it.runs),
+            None => holder.is_halted || self.is_complete() && !self.is_unheard(holder),
+        }
+    }
+
     /// Whether the VM has no port, and its pool has a lost host on which it may be.
     fn may_be_lost(&self, sighting: &VmSighting) -> bool {
         !sighting.has_port
@@ -295,10 +322,10 @@ impl NetworkCensus {
             Some(own) if own.runs => Some(&own.member),
             _ if self.is_unheard(recorded) => Some(recorded),
             Some(own) => rival.or(Some(&own.member)),
-            None => match (all_answer, is_long_missing()) {
-                (true, true) => first.map(|it| &it.member),
-                (true, false) | (false, true) => rival.or(Some(recorded)),
-                (false, false) => Some(recorded),
+            None => match is_long_missing() {
+                true if self.is_complete() => first.map(|it| &it.member),
+                false if !all_answer && !recorded.is_halted => Some(recorded),
+                true | false => rival.or(Some(recorded)),
             },
         }
     }

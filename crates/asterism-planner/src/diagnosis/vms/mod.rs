@@ -17,7 +17,8 @@ use std::{
 
 use asterism_model::{
     HostId, NetworkId, NetworkState, ObjectRef, ObservedBridge, ObservedGuest, ObservedPool,
-    ObservedPoolNetwork, ObservedVm, PoolId, PoolNetworkKey, XapiUuid, history::LastVm, is_local_id,
+    ObservedPoolNetwork, ObservedVm, PoolId, PoolNetworkKey, XapiUuid, firewall::Mac, history::LastVm,
+    is_local_id,
 };
 
 use crate::reconciler::LaneStatus;
@@ -123,7 +124,13 @@ fn bridge_ports(host: HostId, bridge: &ObservedBridge) -> impl Iterator<Item = V
         };
         let is_unused = sibling("vif", "tap").is_some_and(|tap| uses_tap(guest, tap))
             || sibling("tap", "vif").is_some_and(|vif| !uses_tap(vif, guest));
-        (!is_unused).then_some(VmPort { network: bridge.network?, host, port, guest, is_waiting: false })
+        (!is_unused && !bridge.is_capture(port)).then_some(VmPort {
+            network: bridge.network?,
+            host,
+            port,
+            guest,
+            is_waiting: false,
+        })
     })
 }
 
@@ -149,6 +156,19 @@ impl<'a> Directory<'a> {
     /// The name of the VM with this id.
     pub fn name(&self, vm: &str) -> Option<&'a str> {
         self.records(vm).iter().map(|vm| vm.label.as_str()).find(|name| !name.is_empty())
+    }
+
+    /// The name of a port: the declared one of its interface, or else that of its VM. The state knows a VM's
+    /// name also while its pool does not answer.
+    pub fn name_of<'s>(&self, state: &'s NetworkState, port: &VmPort<'_>) -> Option<&'s str>
+    where
+        'a: 's,
+    {
+        let known = state.networks().get(&port.network).zip(port.guest.mac.parse::<Mac>().ok());
+        let declared = known.and_then(|(network, mac)| network.addresses.interfaces.get(&mac));
+        let member = known.and_then(|(network, mac)| network.member_record()?.members.get(&mac));
+        let recorded = member.filter(|it| it.is(&port.guest.vm) && !it.name.is_empty()).map(|it| &*it.name);
+        declared.map(|it| it.name.as_str()).or(self.name(&port.guest.vm)).or(recorded)
     }
 
     /// The addresses that the guest tools report for an interface.

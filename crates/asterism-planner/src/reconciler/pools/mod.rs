@@ -22,8 +22,8 @@ use crate::{
         timing::{self, Settings},
     },
     evidence::{SessionEvidence, TunnelEvidence},
-    rows::pools::{imports::imported, taken_bridges::taken},
     rows::pools::{Obstacle, PoolLane, difference, down, extension, pool_target},
+    rows::pools::{imports::imported, taken_bridges::taken},
 };
 
 /// The [`PoolLane`] of each XCP-ng pool in the state.

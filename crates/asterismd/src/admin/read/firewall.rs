@@ -184,7 +184,7 @@ impl Reader {
 
 /// A VM, or else an address.
 pub(super) fn label(firewall: &Firewall, end: End) -> String {
-    let member = end.mac.and_then(|mac| firewall.members.get(&mac)).map(|it| it.label().to_owned());
+    let member = end.mac.filter(|mac| firewall.members.contains_key(mac)).map(|mac| firewall.label(mac));
     member.or(end.ip.map(|it| it.to_string())).or(end.mac.map(|it| it.to_string())).unwrap_or_default()
 }
 

@@ -212,7 +212,7 @@ fn affected_vm(state: &NetworkState, names: &Directory<'_>, vm: &VmPort<'_>) -> 
     // Only a VM with an id is the same on another host.
     let host = if vm.guest.vm.is_empty() { host.0 } else { 0 };
     v1::AffectedVm {
-        name: format!("{:.MAX_NAME$}", names.name(&vm.guest.vm).unwrap_or(owner)),
+        name: format!("{:.MAX_NAME$}", names.name_of(state, vm).unwrap_or(owner)),
         network: state.last_name(vm.network),
         host: state.host_label(vm.host),
         port: format!("{:.MAX_NAME$}", vm.port),

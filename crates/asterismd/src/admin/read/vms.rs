@@ -1,12 +1,13 @@
 //! Converts the VM inventory and its events for the API.
 
 use std::{
-    cell::{LazyCell, OnceCell},
+    cell::{LazyCell, OnceCell, RefCell},
     collections::{BTreeMap, BTreeSet},
     net::Ipv4Addr,
 };
 
 use asterism_api::{ApiError, convert, v1};
+use asterism_dhcp::{AnswerKind, Exchange};
 use asterism_model::{
     Host, HostId, NetworkId, NetworkState, PrivateNetwork, firewall::Admission, is_local_id,
 };
@@ -18,7 +19,7 @@ use asterism_raft::View;
 
 use super::{Reader, require_leading};
 use crate::{
-    leader::LeadingView,
+    leader::{LeadingView, firewall::Guests},
     monitoring::live::{self, Meters},
 };
 
@@ -74,6 +75,11 @@ impl Reader {
         Ok(v1::ListVmsResponse {
             mark: Some(self.mark(view)),
             interfaces,
+            addresses: networks
+                .iter()
+                .filter(|_| request.with_addresses)
+                .flat_map(|it| convert::held_addresses(it))
+                .collect(),
             stranded: stranded.iter().map(|it| format!("{}; {}", it.text, it.remedy)).collect(),
             other_bridges_on: lanes().filter(has_port).map(|lane| state.host_label(lane.host)).collect(),
             silent_hosts: silent.map(|host| state.host_label(host.id)).collect(),
@@ -96,12 +102,20 @@ pub(super) struct Inventory<'a> {
     pub meters: Meters<'a>,
     directory: OnceCell<Directory<'a>>,
     by_network: OnceCell<BTreeMap<NetworkId, Vec<VmPort<'a>>>>,
+    guests: RefCell<BTreeMap<NetworkId, Option<Guests<'a>>>>,
 }
 
 impl<'a> Inventory<'a> {
     pub(super) fn of(state: &'a NetworkState, leading: &'a LeadingView, is_for_one_host: bool) -> Self {
         let meters = Meters::of(leading, is_for_one_host);
-        Self { state, leading, meters, directory: OnceCell::new(), by_network: OnceCell::new() }
+        Self {
+            state,
+            leading,
+            meters,
+            directory: OnceCell::new(),
+            by_network: OnceCell::new(),
+            guests: RefCell::default(),
+        }
     }
 
     /// Reads only the hosts in the pools of this network. That is enough for its topology.
@@ -155,9 +169,18 @@ impl<'a> Inventory<'a> {
         let (host, port) = text.rsplit_once('/').unwrap_or_default();
         let by_host = |it: &VmPort<'_>| it.port == port && self.state.host_label(it.host) == host;
         let (search, address) = (self.directory().search(text), text.parse().ok());
-        let exact = |it: &VmPort<'_>| search(it) || address.is_some() && self.assigned_address(it) == address;
-        let filters: [&dyn Fn(&VmPort<'_>) -> bool; 4] =
-            [&exact, &by_pool, &by_host, &self.directory().search_loosely(text)];
+        let has_address = |it: &VmPort<'_>| {
+            let GuestAddresses { assigned, in_use, .. } = self.addresses(it);
+            in_use.or(assigned) == address
+        };
+        let exact = |it: &VmPort<'_>| {
+            search(it)
+                || address.is_some() && has_address(it)
+                || self.directory().name_of(self.state, it) == Some(text)
+        };
+        let by_assigned = |it: &VmPort<'_>| address.is_some() && self.addresses(it).assigned == address;
+        let filters: [&dyn Fn(&VmPort<'_>) -> bool; 5] =
+            [&exact, &by_assigned, &by_pool, &by_host, &self.directory().search_loosely(text)];
         let mut results = filters.iter().map(|filter| Vec::from_iter(all.iter().copied().filter(filter)));
         let mut found = results.find(|found| !found.is_empty()).unwrap_or_default();
         let runs = |it: &VmPort<'_>| it.has_device() && self.leading.evidence.answers(it.host);
@@ -167,12 +190,23 @@ impl<'a> Inventory<'a> {
         found
     }
 
-    fn assigned_address(&self, port: &VmPort<'_>) -> Option<Ipv4Addr> {
-        let network = self.state.networks().get(&port.network)?;
-        let Admission::Member(mac) = network.member_record()?.admission(port.port, port.guest) else {
-            return None;
+    fn addresses(&self, port: &VmPort<'_>) -> GuestAddresses {
+        let Some(network) = self.state.networks().get(&port.network) else {
+            return GuestAddresses::default();
         };
-        network.assigned_address(mac)
+        let Some(Admission::Member(mac)) =
+            network.member_record().map(|it| it.admission(port.port, port.guest))
+        else {
+            return GuestAddresses::default();
+        };
+        let mut all = self.guests.borrow_mut();
+        let guests =
+            all.entry(network.id).or_insert_with(|| Guests::of(self.state, self.leading, network)).as_ref();
+        GuestAddresses {
+            assigned: network.assigned_address(mac),
+            in_use: guests.and_then(|it| it.address_in_use(mac)),
+            exchange: guests.and_then(|it| it.interface(mac)?.exchange),
+        }
     }
 
     fn directory(&self) -> &Directory<'a> {
@@ -186,7 +220,7 @@ impl<'a> Inventory<'a> {
 
     /// Ordered by the VMs' names and ids.
     fn interfaces(&self, ports: impl Iterator<Item = VmPort<'a>>) -> Vec<v1::VmInterface> {
-        let mut interfaces: Vec<v1::VmInterface> = ports.filter_map(|port| self.interface(port)).collect();
+        let mut interfaces: Vec<v1::VmInterface> = ports.map(|port| self.interface(port)).collect();
         interfaces.sort_by(|a, b| {
             (&a.name, &a.vm, &a.network, &a.host, &a.port)
                 .cmp(&(&b.name, &b.vm, &b.network, &b.host, &b.port))
@@ -194,15 +228,18 @@ impl<'a> Inventory<'a> {
         interfaces
     }
 
-    fn interface(&self, found: VmPort<'_>) -> Option<v1::VmInterface> {
+    fn interface(&self, found: VmPort<'_>) -> v1::VmInterface {
         let VmPort { network, host, port, guest, is_waiting } = found;
-        Some(v1::VmInterface {
-            network: self.state.networks().get(&network)?.name.to_string(),
+        let GuestAddresses { assigned, in_use, exchange } = self.addresses(&found);
+        let name = self.state.networks().get(&network).map(|it| it.name.to_string());
+        v1::VmInterface {
+            deleted_network: name.is_none().then(|| self.state.last_name(network)),
+            network: name.unwrap_or_default(),
             host: self.state.host_label(host),
             port: port.into(),
             mac: guest.mac.clone(),
             vm: guest.vm.clone(),
-            name: self.directory().name(&guest.vm).unwrap_or_default().into(),
+            name: self.directory().name_of(self.state, &found).unwrap_or_default().into(),
             interface: guest.interface.clone(),
             vlan: guest.vlan.map(u32::from),
             addresses: self
@@ -212,7 +249,9 @@ impl<'a> Inventory<'a> {
                 .flatten()
                 .map(ToString::to_string)
                 .collect(),
-            assigned_address: self.assigned_address(&found).map(|it| it.to_string()),
+            assigned_address: assigned.map(|it| it.to_string()),
+            address_in_use: in_use.map(|it| it.to_string()),
+            dhcp: exchange.and_then(exchange_to_proto),
             mtu: guest.mtu.map(u32::from),
             is_link_up: guest.is_link_up,
             error: guest.error.clone().unwrap_or_default(),
@@ -220,8 +259,31 @@ impl<'a> Inventory<'a> {
             traffic: self.meters.vm(host, port),
             last_seen_ms: None,
             is_waiting,
-        })
+        }
     }
+}
+
+/// The addresses of a port in its network's subnet.
+#[derive(Default)]
+struct GuestAddresses {
+    assigned: Option<Ipv4Addr>,
+    in_use: Option<Ipv4Addr>,
+    exchange: Option<Exchange>,
+}
+
+fn exchange_to_proto(exchange: Exchange) -> Option<v1::DhcpExchange> {
+    let text = match exchange.answer? {
+        AnswerKind::Offer(lease) => format!("was offered {}/{}", lease.address, lease.length),
+        AnswerKind::Ack(lease) => format!("got {}/{}", lease.address, lease.length),
+        AnswerKind::NoOffer => "asked, and got no address".into(),
+        AnswerKind::Nak(Some(own)) => format!("was refused {own}"),
+        AnswerKind::Nak(None) => "was refused a stored lease".into(),
+        AnswerKind::Settings(own) => format!("got the settings for its fixed address {own}"),
+        AnswerKind::Declined(address) => format!("declined {address}"),
+        AnswerKind::Released => "released its address".into(),
+        AnswerKind::Arp => return None,
+    };
+    Some(v1::DhcpExchange { at_ms: exchange.at.0, text })
 }
 
 fn owners<'a>(ports: impl Iterator<Item = VmPort<'a>>) -> BTreeSet<(HostId, &'a str)> {

@@ -10,7 +10,7 @@ mod tunnel_secret;
 use std::sync::{Arc, OnceLock};
 
 use asterism_api::{ApiError, FieldError, Reason, convert, labels, v1};
-use asterism_model::{Caller, NetworkSpec, NetworkState, Operation, RequestId, PrivateNetwork, bridge_name};
+use asterism_model::{Caller, NetworkSpec, NetworkState, Operation, PrivateNetwork, RequestId, bridge_name};
 use tokio::{
     sync::{Mutex, watch},
     time::Instant,

@@ -16,7 +16,7 @@ use super::{
     session::{Order, Report, Rules, Session, Table},
     view::{BridgeView, Meter},
 };
-use crate::leader::openflow::Connection;
+use crate::{base::clock::Clock, leader::openflow::Connection};
 
 /// Requests for fresh counters that may wait. Further ones get those of the last dump.
 const QUESTIONS: usize = 16;
@@ -55,13 +55,15 @@ impl Bridge {
     pub fn start(
         news: Arc<Notify>,
         connection_limit: u64,
+        clock: Clock,
         inherited: Option<Arc<Rules>>,
         span: Span,
     ) -> Self {
         let ((calls, called), (ask, questions)) = (mpsc::channel(1), mpsc::channel(QUESTIONS));
         let (orders, report) = (watch::Sender::new(Order::default()), watch::Sender::new(Report::default()));
         let (meter, mut task) = (Meter { ask, report: report.subscribe() }, JoinSet::new());
-        let session = Session { orders: orders.subscribe(), questions, report, news, connection_limit };
+        let session =
+            Session { orders: orders.subscribe(), questions, report, news, connection_limit, clock };
         task.spawn(session.run(called).instrument(span));
         let (report, table, confirmed, lacks_since, edited_at) = Default::default();
         Self {

@@ -14,9 +14,9 @@ use asterism_model::{
 /// addresses by now.
 pub fn explain(network: &Name, firewall: &Firewall, own: Mac, forgery: Forgery) -> Option<[String; 2]> {
     let (mac, ip) = forgery.refused(firewall, own);
-    if let Some((mac, holder)) = mac.and_then(|mac| Some((mac, firewall.members.get(&mac)?))) {
+    if let Some(mac) = mac.filter(|mac| firewall.members.contains_key(mac)) {
         return Some([
-            format!("its VM sends from MAC address {mac}, which belongs to {}", holder.label()),
+            format!("its VM sends from MAC address {mac}, which belongs to {}", firewall.label(mac)),
             format!("set the guest's MAC address to {own}"),
         ]);
     }
@@ -30,7 +30,9 @@ pub fn explain(network: &Name, firewall: &Firewall, own: Mac, forgery: Forgery) 
     }
     if let Some(ip) = ip {
         used.push(format!("IP address {ip}, which is not in its `addresses`"));
-        right.push("a listed IP address".into());
+        right.push(
+            if policy.assigned_addresses { "its address by DHCP" } else { "a listed IP address" }.into(),
+        );
         let all = with(policy.addresses.get(&vm), Prefix::from(ip));
         commands.push(format!("`asterctl firewall addresses {network} {vm} {all}`"));
     }

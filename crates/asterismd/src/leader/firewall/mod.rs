@@ -7,7 +7,9 @@
 mod addresses;
 mod answers;
 mod bridge;
+mod findings;
 mod forged;
+mod guests;
 mod problems;
 mod session;
 mod view;
@@ -23,6 +25,7 @@ use asterism_model::{HostId, Mode, NetworkId, NetworkState};
 use tokio::{runtime::Handle, sync::Notify};
 use tracing::{info_span, warn};
 
+pub use guests::Guests;
 pub use problems::{CLIENT_ONLY, old_labels, problems};
 pub use view::{FirewallView, Lack};
 
@@ -71,7 +74,9 @@ impl Firewalls {
         let may_be_behind = leading.suspects_loss || !leading.lost_changes.is_empty();
         let restraint =
             Restraint { is_held: may_be_behind || state.settings().mode == Mode::ReadOnly, may_be_behind };
-        let mut view = FirewallView { is_client_only: calls.is_client_only(), bridges: BTreeMap::new() };
+        let exchanges = self.rules.iter().map(|(id, rules)| (*id, rules.exchanges.clone())).collect();
+        let mut view =
+            FirewallView { is_client_only: calls.is_client_only(), bridges: BTreeMap::new(), exchanges };
         for (&(network, host), bridge) in &mut self.bridges {
             let Some(rules) = self.rules.get(&network) else { continue };
             if bridge.take_edit(rules, self.clock.tick()) {
@@ -100,9 +105,18 @@ impl Firewalls {
         for network in state.networks().values() {
             let Some(firewall) = network.member_record().filter(|_| network.has_flows()) else { continue };
             let dhcp = Server::of(network);
-            let same = rules.remove(&network.id).filter(|it| it.firewall == *firewall && it.dhcp == dhcp);
-            let new = || Arc::new(Rules { firewall: firewall.clone(), dhcp, policy: OnceLock::new() });
-            self.rules.insert(network.id, same.unwrap_or_else(new));
+            let current = match rules.remove(&network.id) {
+                Some(old) if old.firewall == *firewall && old.dhcp == dhcp => old,
+                old => {
+                    let exchanges = old.as_ref().map(|it| it.exchanges.clone()).unwrap_or_default();
+                    if let Some(new) = &dhcp {
+                        let old = old.as_ref().and_then(|it| it.dhcp.as_ref());
+                        exchanges.lock().follow(old, new, self.clock.wall());
+                    }
+                    Arc::new(Rules { firewall: firewall.clone(), dhcp, exchanges, policy: OnceLock::new() })
+                }
+            };
+            self.rules.insert(network.id, current);
             for key in state.participants_of(network).map(|host| (network.id, host.id)) {
                 // A session ends only by a panic.
                 let bridge = bridges.remove(&key).filter(|it| !it.calls.is_closed()).unwrap_or_else(|| {
@@ -111,6 +125,7 @@ impl Firewalls {
                     Bridge::start(
                         Arc::clone(&self.news),
                         self.config.connection_limit,
+                        self.clock.clone(),
                         self.rules.get(&network.id).filter(|_| !self.has_followed).cloned(),
                         span,
                     )

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use asterism_firewall::{Accident, DropReason, ENTRY_LIFE, MAX_CONNECTIONS_PER_S, MAX_PORTS};
 use asterism_model::{
-    HostId, NetworkState, PoolId, PrivateNetwork, XapiUuid,
+    HostId, Listing, NetworkState, PoolId, PrivateNetwork, XapiUuid,
     firewall::{Admission, Firewall, FirewallMode, MAX_MEMBERS, Member, Selector},
     problem::Harm,
 };
@@ -69,6 +69,7 @@ pub fn problems(
     if network.active_firewall().is_some() {
         inspector.inspect_pools(now);
     }
+    inspector.inspect_selectors();
     inspector.found
 }
 
@@ -186,8 +187,10 @@ impl Inspector<'_> {
         }
         let judge = |is_cut| if is_cut { (Harm::Loss, "cuts") } else { (Harm::None, "would cut") };
         let lane = self.leading.lane(host);
-        let guests = picture.bridges.get(&rows.bridge).into_iter().flat_map(|bridge| &bridge.guests);
-        for (port, guest) in guests.filter(|(port, _)| rows.ofports.contains_key(*port)) {
+        let bridge_row = picture.bridges.get(&rows.bridge);
+        let guests = bridge_row.into_iter().flat_map(|bridge| &bridge.guests);
+        let is_guest = |port: &str| bridge_row.is_some_and(|it| !it.is_capture(port));
+        for (port, guest) in guests.filter(|(port, _)| rows.ofports.contains_key(*port) && is_guest(port)) {
             let (why, remedy) = match self.firewall.admission(port, guest) {
                 Admission::Unknown(_)
                     if self.firewall.policy().fails_closed() && self.has_silent_pool(host) =>
@@ -256,6 +259,21 @@ impl Inspector<'_> {
                 let harm = if now < since + TAG_LIFE { Harm::Pending } else { Harm::Risk };
                 self.report(harm, Kind::FirewallOutdated, None, &text, &remedy);
             }
+        }
+    }
+
+    /// A rule or a pin may wait for its VM, so this is only a note.
+    fn inspect_selectors(&mut self) {
+        let in_rules = self.network.active_firewall().into_iter().flat_map(|it| it.policy().selectors());
+        let in_subnet = self.network.subnet().into_iter().flat_map(|it| it.pins.keys().chain(&it.unrouted));
+        let unmatched = Listing::from_iter(self.firewall.unmatched(in_rules.chain(in_subnet)));
+        if !unmatched.is_empty() {
+            let text = format!("no VM matches {unmatched}");
+            let remedy = format!(
+                "`asterctl vm list` shows the names of running VMs; `asterctl interface set {} NAME` declares one",
+                self.network.name
+            );
+            self.report(Harm::None, Kind::Unmatched, None, &text, &remedy);
         }
     }
 

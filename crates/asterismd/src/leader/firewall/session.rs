@@ -12,8 +12,8 @@ use std::{
 use anyhow::Result;
 use asterism_dhcp::Server;
 use asterism_firewall::{
-    Accident, Accidents, Claims, Counters, DropReason, Forgeries, Forgery, LEASE_RENEWAL, Load, Meters,
-    Mirror, PIN_COOKIE, Policy, Ports, claims, claims_cookie, compile, has_rules, outdated_drops,
+    Accident, Accidents, Claims, Counters, DropReason, Forgeries, Forgery, GuestClaims, LEASE_RENEWAL, Load,
+    Meters, Mirror, PIN_COOKIE, Policy, Ports, claims, claims_cookie, compile, has_rules, outdated_drops,
     pause_records, read, waiting_lease, with_dhcp, with_loop_guard,
 };
 use asterism_model::firewall::{Firewall, FirewallMode};
@@ -24,8 +24,11 @@ use tokio::{
 };
 use tracing::debug;
 
-use super::answers::answer;
-use crate::leader::openflow::{Connection, is_about_meter};
+use super::answers::SharedExchanges;
+use crate::{
+    base::clock::Clock,
+    leader::openflow::{Connection, is_about_meter},
+};
 
 /// Switches report no added or edited flows, so they are dumped this often.
 const CHECK: Duration = Duration::from_secs(5);
@@ -43,6 +46,8 @@ pub struct Rules {
     /// In mode `off` if the network has flows only for its subnet.
     pub firewall: Firewall,
     pub dhcp: Option<Server>,
+    /// All versions of a network have the same.
+    pub exchanges: SharedExchanges,
     /// The first session derives it, outside the leader's loop.
     pub policy: OnceLock<Policy>,
 }
@@ -83,7 +88,7 @@ pub struct Report {
     /// The OpenFlow ports that are cut off by a forged address. Only a later dump changes them.
     pub forgeries: BTreeMap<u16, Forgery>,
     /// Only a later dump or an offer changes them.
-    pub claims: Claims,
+    pub claims: Arc<Claims>,
     /// The switch keeps refusing a meter, so its table is written without them.
     pub lacks_meters: bool,
 }
@@ -121,6 +126,7 @@ pub struct Session {
     /// Wakes the leader's loop.
     pub news: Arc<Notify>,
     pub connection_limit: u64,
+    pub clock: Clock,
 }
 
 impl Rules {
@@ -153,7 +159,7 @@ impl Table {
             [&old.ports, &self.ports],
         );
         cookies.extend((old.ports != self.ports).then_some(PIN_COOKIE));
-        if old.rules.firewall.assigned != self.rules.firewall.assigned {
+        if !old.rules.firewall.has_same_addresses(&self.rules.firewall) {
             cookies.push(DropReason::UndeclaredAddress.cookie());
         }
         cookies
@@ -163,7 +169,7 @@ impl Table {
         let Self { rules, ports, .. } = self;
         let mut flows = if rules.is_filtering() { compile(self.policy(), ports) } else { Vec::new() };
         if let Some(server) = &rules.dhcp {
-            flows = with_dhcp(flows, self.policy(), &server.subnet, &server.assignments, ports);
+            flows = with_dhcp(flows, self.policy(), &server.addresses, server.has_gateway, ports);
         }
         flows = with_loop_guard(flows, self.policy(), ports);
         if dumps.lacks_meters() {
@@ -301,12 +307,17 @@ impl Session {
     /// Returns whether a guest has given up addresses that the switch must forget.
     async fn answer_guests(&self, connection: &mut Connection, dumps: &mut Dumps) -> Result<bool> {
         let Order { table, answers_by, .. } = self.orders.borrow().clone();
-        let server = answers_by.as_ref().and_then(|rules| rules.dhcp.as_ref());
-        let mut starting = answer(connection, server.zip(table.as_ref().map(|it| &it.ports))).await?;
-        starting.retain(|(_, mac)| self.report.borrow().claims.contains_key(mac));
+        let Some(rules) = answers_by else {
+            connection.take_frames();
+            return Ok(false);
+        };
+        let server = rules.dhcp.as_ref().zip(table.as_ref().map(|it| &it.ports));
+        let mut starting = rules.exchanges.answer(connection, server, self.clock.wall()).await?;
+        let has_records = |it: &GuestClaims| !it.others.is_empty() || it.asks_as.is_some();
+        starting.retain(|(_, mac)| self.report.borrow().claims.guests.get(mac).is_some_and(has_records));
         for (port, mac) in &starting {
             dumps.stale.insert(claims_cookie(*port));
-            self.tell(|it| _ = it.claims.remove(mac));
+            self.tell(|it| _ = Arc::make_mut(&mut it.claims).guests.remove(mac));
         }
         Ok(!starting.is_empty())
     }
@@ -357,8 +368,8 @@ impl Session {
             self.tell(|it| it.forgeries = found.cut_off);
         }
         let claims = claims(&table.ports, &dump);
-        if self.report.borrow().claims != claims {
-            self.tell(|it| it.claims = claims);
+        if *self.report.borrow().claims != claims {
+            self.tell(|it| it.claims = claims.into());
         }
         // Counters alone are no news: they change all the time.
         self.report.send_modify(|it| it.counters = Some(Arc::new(counters)));

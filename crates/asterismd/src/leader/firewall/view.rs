@@ -17,7 +17,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::session::Report;
+use super::{answers::SharedExchanges, session::Report};
 
 /// How long a question waits for new dumps.
 const READ_DEADLINE: Duration = Duration::from_secs(1);
@@ -31,6 +31,7 @@ pub struct FirewallView {
     /// Whether the leader has a certificate that switches refuse from a server.
     pub is_client_only: bool,
     pub(super) bridges: BTreeMap<NetworkId, BTreeMap<HostId, BridgeView>>,
+    pub(super) exchanges: BTreeMap<NetworkId, SharedExchanges>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,7 +43,7 @@ pub(super) struct BridgeView {
     pub floods: BTreeMap<u16, u64>,
     pub accidents: BTreeSet<Accident>,
     pub forgeries: BTreeMap<u16, Forgery>,
-    pub claims: Claims,
+    pub claims: Arc<Claims>,
     pub lacks_meters: bool,
     pub lapses: u64,
     pub last_rules: Option<Firewall>,

@@ -1,13 +1,17 @@
 //! A network's subnet as an operator writes it. Files, the HTTP API and the log have the same form.
 
-use std::{collections::BTreeMap, fmt, net::Ipv4Addr, ops::RangeInclusive, str::FromStr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::Ipv4Addr,
+    ops::RangeInclusive,
+};
 
-use ipnet::{IpAdd as _, IpSub as _, Ipv4Net};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::{AddressRange, Interfaces};
 use crate::state::{
-    networks::firewall::{Mac, Prefix, Selector, text_form},
+    networks::firewall::{Firewall, Mac, Prefix, Selector},
     requests::{arguments::double_option, refusal::Listing},
 };
 
@@ -17,6 +21,13 @@ pub const SERVER_MAC: Mac = Mac([0x02, b'a', b's', b't', 0, 1]);
 pub const MAX_DNS_SERVERS: usize = 3;
 /// The most pins of a subnet. With the longest names, they still fit into one entry of the log.
 pub const MAX_PINS: usize = 2048;
+/// The most static routes. With the longest names, an answer still has the 576 bytes that all clients take.
+pub const MAX_ROUTES: usize = 8;
+const MAX_DOMAIN_BYTES: usize = 64;
+/// The room in a DHCP message, without the final zero.
+const MAX_BOOT_FILE_BYTES: usize = 127;
+/// The most reserved addresses. Each assignment of addresses lists them.
+const MAX_RESERVED: usize = 4096;
 /// A /30 would have room for only one VM beside the server. The largest private block is a /8.
 const LENGTHS: RangeInclusive<u8> = 8..=29;
 
@@ -41,6 +52,24 @@ pub struct Subnet {
     /// Chosen addresses, by vm:NAME or mac:ADDRESS. They may be outside of the range.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub pins: BTreeMap<Selector, Ipv4Addr>,
+    /// The DNS domain of the VMs. With one, each VM that has a name also gets that as its host name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub domain: Option<String>,
+    /// Static routes: the router in the subnet for each IPv4 prefix.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub routes: BTreeMap<Prefix, Ipv4Addr>,
+    /// The interfaces that get no default route, by vm:NAME, tag:TAG or mac:ADDRESS.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unrouted: BTreeSet<Selector>,
+    /// Addresses and prefixes that only a pin gives to a VM, such as virtual addresses.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub reserved: BTreeSet<Prefix>,
+    /// The file or URL that VMs load when they boot from the network.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub boot_file: Option<String>,
+    /// The TFTP server that has the boot file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub boot_server: Option<Ipv4Addr>,
 }
 
 /// A new subnet, or a change of one; absent fields keep their values. The log has the change rather than its
@@ -62,30 +91,49 @@ pub struct SubnetChange {
     /// `None` removes a pin.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub pins: BTreeMap<Selector, Option<Ipv4Addr>>,
-}
-
-/// Consecutive IPv4 addresses, with both ends.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub struct AddressRange {
-    pub first: Ipv4Addr,
-    pub last: Ipv4Addr,
+    /// `Some(None)` removes the domain.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "double_option")]
+    pub domain: Option<Option<String>>,
+    /// Replaces all static routes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub routes: Option<BTreeMap<Prefix, Ipv4Addr>>,
+    /// Replaces the whole list.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unrouted: Option<BTreeSet<Selector>>,
+    /// Replaces the whole list.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reserved: Option<BTreeSet<Prefix>>,
+    /// `Some(None)` removes the boot file.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "double_option")]
+    pub boot_file: Option<Option<String>>,
+    /// `Some(None)` removes the boot server.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "double_option")]
+    pub boot_server: Option<Option<Ipv4Addr>>,
 }
 
 impl Subnet {
     /// A subnet with only a prefix.
     pub fn of(prefix: Prefix) -> Self {
-        Self { prefix, range: None, router: None, dns: Vec::new(), pins: BTreeMap::new() }
+        let (range, router, dns, pins) = Default::default();
+        let (domain, routes, unrouted, reserved, boot_file, boot_server) = Default::default();
+        Self { prefix, range, router, dns, pins, domain, routes, unrouted, reserved, boot_file, boot_server }
     }
 
-    pub fn mask(&self) -> Ipv4Addr {
-        self.network().netmask()
-    }
-
-    /// The address from which DHCP answers: the last one of the subnet that is neither its router nor one of
-    /// its DNS servers.
-    pub fn server(&self) -> Ipv4Addr {
+    /// Where DHCP answers below feature level 8: the last address that is neither the router nor a DNS
+    /// server.
+    pub(crate) fn last_address(&self) -> Ipv4Addr {
         let usable = self.usable();
         (usable.first..=usable.last).rev().find(|it| !self.is_infrastructure(*it)).unwrap_or(usable.last)
+    }
+
+    /// The routes of an interface with this address; the default route is the last. A router gets none that
+    /// leads to itself.
+    pub fn routes_for(&self, record: &Firewall, mac: Mac, own: Ipv4Addr) -> Vec<(Prefix, Ipv4Addr)> {
+        let is_unrouted = !self.unrouted.is_empty()
+            && record.selectors_for(mac).iter().any(|it| self.unrouted.contains(it));
+        let default = Prefix::new(Ipv4Addr::UNSPECIFIED.into(), 0).zip(self.router).filter(|_| !is_unrouted);
+        let routes = self.routes.iter().map(|(prefix, router)| (*prefix, *router));
+        routes.chain(default).filter(|(_, router)| *router != own).collect()
     }
 
     /// The range that the operator wrote, or else the whole subnet.
@@ -94,15 +142,24 @@ impl Subnet {
     }
 
     /// The addresses that a VM gets only by a pin, or never.
-    pub(super) fn reserved(&self) -> impl Iterator<Item = Ipv4Addr> {
-        self.pins.values().chain(&self.router).chain(&self.dns).copied().chain([self.server()])
+    pub(super) fn reserved(&self, server: Ipv4Addr) -> impl Iterator<Item = Ipv4Addr> {
+        self.named_addresses().chain([server])
     }
 
-    /// Checks the whole subnet.
-    ///
-    /// # Errors
-    /// Names the first field that is invalid or exceeds a limit.
-    pub fn check(&self) -> Result<(), String> {
+    /// The addresses to which the operator has given a purpose.
+    pub fn named_addresses(&self) -> impl Iterator<Item = Ipv4Addr> {
+        let reserved =
+            self.reserved.iter().filter_map(|it| it.ipv4()).flat_map(|it| it.addr()..=it.broadcast());
+        self.pins.values().copied().chain(self.infrastructure()).chain(reserved)
+    }
+
+    /// Whether the subnet has a setting that needs feature level 8.
+    pub(crate) fn has_newer_settings(&self) -> bool {
+        SubnetChange::between(None, self).has_newer_settings()
+    }
+
+    /// Names the first field that is invalid or exceeds a limit. No pin may have the address `fixed_server`.
+    pub(crate) fn check(&self, fixed_server: Option<Ipv4Addr>, declared: &Interfaces) -> Result<(), String> {
         self.check_limits()?;
         let prefix = self.prefix;
         let is_unicast = prefix.ipv4().is_some_and(|it| is_unicast(it.addr()));
@@ -124,28 +181,80 @@ impl Subnet {
         if let Some(address) = self.dns.iter().find(|it| !self::is_unicast(**it)) {
             return Err(format!("dns: {address} can't be a server; expected a unicast address"));
         }
-        let (server, mut pinned) = (self.server(), BTreeMap::new());
+        for (prefix, router) in &self.routes {
+            if prefix.ipv4().is_none() || prefix.length() == 0 || self.prefix.contains(*prefix) {
+                return Err(format!(
+                    "routes: {prefix} can't have a route; expected an IPv4 prefix outside of the subnet, or \
+                     `router` for the default route"
+                ));
+            }
+            inside(&format!("route to {prefix}"), *router)?;
+        }
+        if let Some(outside) = self.reserved.iter().find(|it| !prefix.contains(**it)) {
+            return Err(format!("reserved: {outside} is not in {prefix}; expected a part of it"));
+        }
+        if let Some(other) = self.unrouted.iter().find(|it| !it.names_vms()) {
+            return Err(format!("unrouted: `{other}` names no VM; expected vm:NAME, tag:TAG or mac:ADDRESS"));
+        }
+        self.check_names()?;
+        let mut pinned = BTreeMap::new();
+        let label = |vm: &Selector| {
+            let interface = if let Selector::Mac(mac) = vm { declared.get(mac) } else { None };
+            interface.map_or_else(|| format!("`{vm}`"), |it| format!("interface `{}`", it.name))
+        };
         for (vm, &address) in &self.pins {
             if !matches!(vm, Selector::Vm(_) | Selector::Mac(_)) {
                 return Err(format!("pins: `{vm}` does not name one VM; expected vm:NAME or mac:ADDRESS"));
             }
-            inside(&format!("pin of `{vm}`"), address)?;
-            if address == server {
-                return Err(format!("pin of `{vm}`: DHCP answers from {server}; expected another address"));
+            inside(&format!("pin of {}", label(vm)), address)?;
+            if Some(address) == fixed_server {
+                return Err(format!("pin of `{vm}`: DHCP answers from {address}; expected another address"));
             }
             if let Some(other) = pinned.insert(address, vm) {
-                return Err(format!(
-                    "pins: `{other}` and `{vm}` both have {address}; expected one VM for it"
-                ));
+                let [one, other] = [other, vm].map(label);
+                return Err(format!("pins: {one} and {other} both have {address}; expected one VM for it"));
             }
         }
         Ok(())
     }
 
+    fn check_names(&self) -> Result<(), String> {
+        let is_label = |label: &str| {
+            let is_plain = label.bytes().all(|it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'-'));
+            is_plain && !label.is_empty() && label.trim_matches('-') == label
+        };
+        let is_domain = |text: &&String| text.len() <= MAX_DOMAIN_BYTES && text.split('.').all(is_label);
+        if let Some(domain) = self.domain.as_ref().filter(|it| !is_domain(it)) {
+            return Err(format!(
+                "domain: `{:.80}` is not valid; expected up to {MAX_DOMAIN_BYTES} lower-case letters, digits, \
+                 dots and hyphens, such as blue.internal",
+                domain.escape_debug().to_string()
+            ));
+        }
+        let is_file = |text: &String| {
+            (1..=MAX_BOOT_FILE_BYTES).contains(&text.len()) && text.bytes().all(|it| it.is_ascii_graphic())
+        };
+        if self.boot_file.as_ref().is_some_and(|it| !is_file(it)) {
+            return Err(format!(
+                "boot_file: expected 1 to {MAX_BOOT_FILE_BYTES} ASCII characters without spaces"
+            ));
+        }
+        if self.boot_server.is_some_and(|it| !is_unicast(it) || self.boot_file.is_none()) {
+            return Err("boot_server: expected a unicast address, and a `boot_file` to load there".into());
+        }
+        Ok(())
+    }
+
     pub(crate) fn check_limits(&self) -> Result<(), String> {
-        for (field, count, limit) in
-            [("dns", self.dns.len(), MAX_DNS_SERVERS), ("pins", self.pins.len(), MAX_PINS)]
-        {
+        let sizes =
+            self.reserved.iter().filter_map(|it| it.ipv4()).map(|it| it.hostmask().to_bits() as usize);
+        for (field, count, limit) in [
+            ("dns", self.dns.len(), MAX_DNS_SERVERS),
+            ("pins", self.pins.len(), MAX_PINS),
+            ("routes", self.routes.len(), MAX_ROUTES),
+            ("unrouted", self.unrouted.len(), MAX_PINS),
+            ("reserved", sizes.fold(self.reserved.len(), usize::saturating_add), MAX_RESERVED),
+        ] {
             if count > limit {
                 return Err(format!("{field}: there are {count}; the limit is {limit}"));
             }
@@ -153,28 +262,33 @@ impl Subnet {
         Ok(())
     }
 
-    /// All addresses but the first and the last, which stand for the subnet and for broadcasts.
-    fn usable(&self) -> AddressRange {
-        let network = self.network();
-        AddressRange { first: network.addr().saturating_add(1), last: network.broadcast().saturating_sub(1) }
+    /// All addresses that a machine can have.
+    pub fn usable(&self) -> AddressRange {
+        // Only a subnet that `check` refuses has no IPv4 prefix.
+        let network = self.prefix.ipv4().unwrap_or_default();
+        AddressRange::of_hosts(network.addr(), network.prefix_len())
     }
 
-    /// Only a subnet that [`Self::check`] refuses has no IPv4 prefix.
-    fn network(&self) -> Ipv4Net {
-        self.prefix.ipv4().unwrap_or_default()
+    pub(super) fn is_infrastructure(&self, address: Ipv4Addr) -> bool {
+        self.infrastructure().any(|it| it == address)
     }
 
-    fn is_infrastructure(&self, address: Ipv4Addr) -> bool {
-        self.router == Some(address) || self.dns.contains(&address)
+    /// The routers and servers that answers name.
+    fn infrastructure(&self) -> impl Iterator<Item = Ipv4Addr> {
+        self.router.iter().chain(&self.dns).chain(self.routes.values()).chain(&self.boot_server).copied()
     }
 }
 
 impl SubnetChange {
     /// The change that turns one subnet, or none, into another.
     pub fn between(old: Option<&Subnet>, new: &Subnet) -> Self {
-        let empty = BTreeMap::new();
-        let old_pins = old.map_or(&empty, |it| &it.pins);
-        let removed = old_pins.keys().filter(|vm| !new.pins.contains_key(vm)).map(|vm| (vm.clone(), None));
+        /// Older versions know none of the fields that are set in this way.
+        fn if_changed<T: Clone + PartialEq>(old: &T, new: &T) -> Option<T> {
+            (old != new).then(|| new.clone())
+        }
+        let plain = Subnet::of(new.prefix);
+        let old = old.unwrap_or(&plain);
+        let removed = old.pins.keys().filter(|vm| !new.pins.contains_key(vm)).map(|vm| (vm.clone(), None));
         let set = new.pins.iter().map(|(vm, address)| (vm.clone(), Some(*address)));
         Self {
             prefix: Some(new.prefix),
@@ -182,7 +296,19 @@ impl SubnetChange {
             router: Some(new.router),
             dns: Some(new.dns.clone()),
             pins: removed.chain(set).collect(),
+            domain: if_changed(&old.domain, &new.domain),
+            routes: if_changed(&old.routes, &new.routes),
+            unrouted: if_changed(&old.unrouted, &new.unrouted),
+            reserved: if_changed(&old.reserved, &new.reserved),
+            boot_file: if_changed(&old.boot_file, &new.boot_file),
+            boot_server: if_changed(&old.boot_server, &new.boot_server),
         }
+    }
+
+    /// Whether the change has a field that needs feature level 8.
+    pub(crate) fn has_newer_settings(&self) -> bool {
+        let Self { prefix, range, router, dns, pins, .. } = self.clone();
+        *self != Self { prefix, range, router, dns, pins, ..Self::default() }
     }
 
     /// The subnet after this change. It is not checked yet.
@@ -198,6 +324,12 @@ impl SubnetChange {
         subnet.range = self.range.unwrap_or(subnet.range);
         subnet.router = self.router.unwrap_or(subnet.router);
         subnet.dns = self.dns.clone().unwrap_or(subnet.dns);
+        subnet.domain = self.domain.clone().unwrap_or(subnet.domain);
+        subnet.routes = self.routes.clone().unwrap_or(subnet.routes);
+        subnet.unrouted = self.unrouted.clone().unwrap_or(subnet.unrouted);
+        subnet.reserved = self.reserved.clone().unwrap_or(subnet.reserved);
+        subnet.boot_file = self.boot_file.clone().unwrap_or(subnet.boot_file);
+        subnet.boot_server = self.boot_server.unwrap_or(subnet.boot_server);
         for (vm, address) in &self.pins {
             if let Some(address) = address {
                 subnet.pins.insert(vm.clone(), *address);
@@ -210,40 +342,6 @@ impl SubnetChange {
         Ok(subnet)
     }
 }
-
-impl AddressRange {
-    pub fn contains(self, address: Ipv4Addr) -> bool {
-        (self.first..=self.last).contains(&address)
-    }
-
-    /// The number of addresses.
-    pub fn size(self) -> u64 {
-        u64::from(self.last.to_bits().saturating_sub(self.first.to_bits())) + 1
-    }
-}
-
-impl FromStr for AddressRange {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let ends = text.split_once('-').and_then(|(first, last)| {
-            Some(Self { first: first.trim().parse().ok()?, last: last.trim().parse().ok()? })
-        });
-        ends.filter(|it| it.first <= it.last).ok_or_else(|| {
-            format!(
-                "`{text}` is not a range: expected the lower address first, as in 192.168.7.100-192.168.7.199"
-            )
-        })
-    }
-}
-
-impl fmt::Display for AddressRange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}", self.first, self.last)
-    }
-}
-
-text_form!("Subnet", AddressRange, "Two IPv4 addresses, as in 192.168.7.100-192.168.7.199.");
 
 /// Whether a machine can have this address: it is in none of 0/8, loopback, multicast and 240/4.
 fn is_unicast(address: Ipv4Addr) -> bool {

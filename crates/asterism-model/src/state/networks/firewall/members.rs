@@ -14,7 +14,11 @@ use serde::{Deserialize, Serialize};
 use super::{Firewall, Mac, Prefix, Selector};
 use crate::{
     base::id::{HostId, NetworkId, PoolId, XapiUuid},
-    state::networks::{addresses::Assignments, guest::ObservedGuest, network::is_default},
+    state::networks::{
+        addresses::{Assignments, GuestReport},
+        guest::ObservedGuest,
+        network::is_default,
+    },
 };
 
 /// The most interfaces of VMs that one firewall records. Further ones stay [`Admission::Unknown`]. A higher
@@ -40,6 +44,9 @@ pub struct Member {
     /// The host on which the VM last ran, if no pool lists it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub host: Option<HostId>,
+    /// Whether the VM is known not to run. Only networks whose subnet has leases record that.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_halted: bool,
 }
 
 impl Member {
@@ -56,6 +63,12 @@ impl Member {
         self.vm == id || start.is_some_and(|start| self.vm.starts_with(start))
     }
 
+    /// Whether both records are equal, apart from whether the VM runs.
+    pub fn is_same_vm_as(&self, other: &Self) -> bool {
+        let Self { vm, name, tags, pool, host, is_halted: _ } = self;
+        (vm, name, tags, pool, host) == (&other.vm, &other.name, &other.tags, &other.pool, &other.host)
+    }
+
     /// The VM's name for messages, or its id if it has no name.
     pub fn label(&self) -> &str {
         if self.name.is_empty() { &self.vm } else { &self.name }
@@ -63,13 +76,16 @@ impl Member {
 }
 
 /// The changes of firewalls' members that the leader has seen.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct MemberReport {
     pub epoch: u64,
     /// The changed members, by network and MAC address. `None` removes a member.
     pub networks: BTreeMap<NetworkId, BTreeMap<Mac, Option<Member>>>,
     /// The networks whose members are complete with this report.
     pub ready: BTreeSet<NetworkId>,
+    /// What the leader has seen of the guests in some of `networks`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub guests: BTreeMap<NetworkId, GuestReport>,
 }
 
 /// Whether a port may use its MAC address.
@@ -107,7 +123,43 @@ impl Firewall {
             selectors.extend(name.into_iter().chain([vm]).cloned().map(Selector::Vm));
             selectors.extend(tags.iter().cloned().map(Selector::Tag));
         }
+        if let Some(declared) = self.declared.get(&mac) {
+            let tags = declared.tags.iter().cloned().map(Selector::Tag);
+            // A pin for the declared name goes before one for the VM.
+            selectors.splice(1..1, [Selector::Vm(declared.name.to_string())].into_iter().chain(tags));
+        }
         selectors
+    }
+
+    /// The MAC addresses of the members and of the declared interfaces.
+    pub fn interfaces(&self) -> impl Iterator<Item = Mac> {
+        let unborn = self.declared.keys().filter(|mac| !self.members.contains_key(mac));
+        unborn.chain(self.members.keys()).copied()
+    }
+
+    /// Those of these selectors that should match a VM, and match no interface. None, until the members
+    /// are recorded.
+    pub fn unmatched<'a>(&self, selectors: impl IntoIterator<Item = &'a Selector>) -> BTreeSet<&'a Selector> {
+        let mut unmatched =
+            BTreeSet::from_iter(selectors.into_iter().filter(|it| self.is_ready && it.names_vms()));
+        for mac in self.interfaces().chain(self.policy.macs.values().flatten().copied()) {
+            if unmatched.is_empty() {
+                break;
+            }
+            self.selectors_for(mac).iter().for_each(|selector| _ = unmatched.remove(selector));
+        }
+        unmatched
+    }
+
+    /// Whether an interface is a member whose VM may run.
+    pub fn runs(&self, mac: Mac) -> bool {
+        self.members.get(&mac).is_some_and(|member| !member.is_halted)
+    }
+
+    /// The name of an interface for messages: the declared one, that of its VM, or else its address.
+    pub fn label(&self, mac: Mac) -> String {
+        let declared = self.declared.get(&mac).map(|it| it.name.as_str());
+        declared.or(self.members.get(&mac).map(Member::label)).map_or_else(|| mac.to_string(), str::to_owned)
     }
 
     pub fn is_router(&self, mac: Mac) -> bool {
@@ -127,7 +179,7 @@ impl Firewall {
             .filter_map(|it| self.policy.addresses.get(it))
             .flatten()
             .copied()
-            .chain(self.assigned.get(&mac).map(|it| IpAddr::from(*it).into()))
+            .chain(self.assigned_to(mac))
             .collect()
     }
 
@@ -135,20 +187,37 @@ impl Firewall {
     /// address.
     pub fn declared_addresses(&self) -> Cow<'_, BTreeMap<Selector, BTreeSet<Prefix>>> {
         let mut all = Cow::Borrowed(&self.policy.addresses);
-        for (mac, address) in self.assigned.iter() {
-            all.to_mut().entry(Selector::Mac(*mac)).or_default().insert(IpAddr::from(*address).into());
+        for &mac in self.assigned.keys() {
+            all.to_mut().entry(Selector::Mac(mac)).or_default().extend(self.assigned_to(mac));
         }
         all
     }
 
-    /// Updates [`Self::assigned`]. `assignments` is `None` in a network without a subnet.
+    fn assigned_to(&self, mac: Mac) -> impl Iterator<Item = Prefix> {
+        let further = self.also_assigned.range((mac, Ipv4Addr::UNSPECIFIED)..=(mac, Ipv4Addr::BROADCAST));
+        let all = self.assigned.get(&mac).into_iter().chain(further.map(|(_, address)| address));
+        all.map(|address| IpAddr::from(*address).into())
+    }
+
+    /// Updates the assigned addresses. `assignments` is `None` in a network without a subnet.
     pub(crate) fn hold_to(&mut self, assignments: Option<&Assignments>) {
-        let assigned = assignments.filter(|_| self.policy.assigned_addresses).into_iter().flat_map(|all| {
-            self.members.keys().map(|mac| (*mac, all.address_of(*mac).unwrap_or(Ipv4Addr::UNSPECIFIED)))
-        });
-        let assigned = BTreeMap::from_iter(assigned);
-        if assigned != *self.assigned {
-            self.assigned = assigned.into();
+        let (mut assigned, mut further) = (BTreeMap::new(), BTreeSet::new());
+        if let Some(assignments) = assignments.filter(|_| self.policy.assigned_addresses) {
+            let mut owned = assignments.by_owner();
+            for &mac in self.members.keys() {
+                let mut own = owned.remove(&mac).unwrap_or_default();
+                assigned.insert(mac, own.pop_first().unwrap_or(Ipv4Addr::UNSPECIFIED));
+                further.extend(own.into_iter().map(|address| (mac, address)));
+            }
         }
+        if (&assigned, &further) != (&*self.assigned, &*self.also_assigned) {
+            (self.assigned, self.also_assigned) = (assigned.into(), further.into());
+        }
+    }
+
+    /// Whether selectors and rules see the same interfaces with the same addresses in both.
+    pub fn has_same_addresses(&self, other: &Self) -> bool {
+        (&self.assigned, &self.also_assigned, &self.declared)
+            == (&other.assigned, &other.also_assigned, &other.declared)
     }
 }

@@ -8,7 +8,10 @@ mod selector;
 mod service;
 mod stricter;
 
-use std::{collections::BTreeMap, net::Ipv4Addr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::Ipv4Addr,
+};
 
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +28,10 @@ pub use self::{
 };
 use crate::{
     base::shared::Shared,
-    state::networks::network::{PrivateNetwork, is_default},
+    state::networks::{
+        addresses::Interfaces,
+        network::{PrivateNetwork, is_default},
+    },
 };
 
 /// Stores a type as its text, so that every interface reads it with `FromStr`.
@@ -89,10 +95,16 @@ pub struct Firewall {
     /// limit.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_hardened: bool,
-    /// With [`Policy::assigned_addresses`] and a subnet, the address of each member; 0.0.0.0 if it has none.
+    /// With [`Policy::assigned_addresses`] and a subnet, an address of each member; 0.0.0.0 if it has none.
     /// Otherwise this is empty.
     #[serde(default, skip_serializing_if = "is_default")]
     pub assigned: Shared<BTreeMap<Mac, Ipv4Addr>>,
+    /// The further addresses of those members that may still have an earlier lease.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub also_assigned: Shared<BTreeSet<(Mac, Ipv4Addr)>>,
+    /// A copy of the network's declared interfaces.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub declared: Shared<Interfaces>,
 }
 
 impl Firewall {

@@ -293,6 +293,8 @@ pub enum Refusal {
     Firewall { network: Name, problem: String },
     #[error("subnet of network `{network}`: {problem}")]
     Subnet { network: Name, problem: String },
+    #[error("interfaces of network `{network}`: {problem}")]
+    Interfaces { network: Name, problem: String },
     #[error("tunnels: network `{network}` can't share, since {why}; expected `own`")]
     CannotShare { network: Name, why: String },
     #[error("network `{network}` is being released; it can't be changed any more")]

@@ -114,8 +114,8 @@ impl AffectedHosts {
             let inventories = [before.pools().get(&id), Some(pool)].map(|it| it?.xapi()?.inventory.as_ref());
             let listed = inventories.into_iter().flatten().flat_map(|it| it.imported.keys().chain(&it.taken));
             for network in listed {
-                let [old, new] = inventories
-                    .map(|it| it.map(|it| (it.imported.get(network), it.taken.contains(network))));
+                let [old, new] =
+                    inventories.map(|it| it.map(|it| (it.imported.get(network), it.taken.contains(network))));
                 if old != new {
                     after.hosts_of(id).for_each(|host| self.add(host.id, *network));
                 }

@@ -7,7 +7,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use asterism_api::{ApiError, convert::firewall::unmatched, v1};
+use asterism_api::{ApiError, v1};
 use asterism_firewall::advice;
 use asterism_model::{
     FeatureLevel, Listing, NetworkId, NetworkState, PrivateNetwork,
@@ -224,7 +224,7 @@ impl<'a> Changed<'a> {
         // Each selector is pointed out when it is new, and again when the rules begin to count.
         let begins = before != after && after == FirewallMode::Enforce;
         let known = old.filter(|_| !begins).map(|it| it.policy().selectors()).unwrap_or_default();
-        let all = first.or(new).into_iter().flat_map(unmatched);
+        let all = first.or(new).into_iter().flat_map(|it| it.unmatched(it.policy().selectors()));
         let selectors: Listing<_> = all.filter(|it| !known.contains(it)).collect();
         warnings
             .extend((!selectors.is_empty()).then(|| format!("no VM of this network matches {selectors}")));
@@ -254,7 +254,10 @@ pub(super) fn flows_pause(old: &PrivateNetwork, new: &PrivateNetwork) -> Option<
 
 /// The parts of a firewall that a change can alter.
 fn decisive(network: &PrivateNetwork) -> Option<impl PartialEq> {
-    network.firewall.as_ref().map(|it| (it.policy(), &it.assigned, it.is_hardened))
+    network
+        .firewall
+        .as_ref()
+        .map(|it| (it.policy(), (&it.assigned, &it.also_assigned, &it.declared), it.is_hardened))
 }
 
 /// What enforcement does to ports, whatever the rules say.

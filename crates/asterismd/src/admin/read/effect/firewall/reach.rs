@@ -140,9 +140,9 @@ pub fn impact_on(
     text: String,
     disconnects: bool,
 ) -> v1::VmImpact {
-    let vms =
-        BTreeSet::from_iter(macs.into_iter().filter_map(|mac| Some(firewall.members.get(&mac)?.label())));
-    v1::VmImpact { text, disconnects, vms: vms.into_iter().map(str::to_owned).collect() }
+    let members = macs.into_iter().filter(|mac| firewall.members.contains_key(mac));
+    let vms = BTreeSet::from_iter(members.map(|mac| firewall.label(mac)));
+    v1::VmImpact { text, disconnects, vms: vms.into_iter().collect() }
 }
 
 fn vms(passages: &[&Passage]) -> Vec<Mac> {

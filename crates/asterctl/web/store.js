@@ -160,6 +160,8 @@ async function loadEvents(known = []) {
   if (items[0]?.sequence !== known[0].sequence || items[0].at !== known[0].at) return loadEvents();
   if (items.length === 1) return known;
   refresh();
+  // The server adds a network's new name to its earlier events.
+  if (items.slice(1).some((it) => it.event === "network_renamed")) return loadEvents();
   return [...items.slice(1).reverse(), ...known].slice(0, MAX_EVENTS);
 }
 

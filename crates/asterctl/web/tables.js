@@ -140,7 +140,8 @@ function vmCell(interfaces, isKnown = true) {
 
 export function networkTable(networks, query, limit = Infinity) {
   const vms = vmsBy((vm) => vm.network);
-  const words = ({ name, description, vni, pools, gateway, firewall }) => [
+  const words = ({ name, description, vni, pools, gateway, firewall, subnet, interfaces = {} }) => [
+    [subnet?.prefix, subnet?.domain, Object.keys(interfaces)],
     [name, description, vni, gateway && vlanName(gateway), firewall?.mode, vms.get(name)?.map(vmName)],
     Object.entries(pools).map(([pool, it]) => [pool, it.bridge]),
   ];
@@ -216,17 +217,26 @@ function harmBadge(vm) {
   return harm && [" ", badge([harm.severity, harm.word])];
 }
 
+/**
+ * The address in the subnet, and then the others that the guest tools report.
+ * @param {{ address_in_use?: string, assigned_address?: string, addresses: string[] }} vm
+ */
+function addressesOf({ address_in_use: inUse, assigned_address: assigned, addresses }) {
+  const own = inUse ?? assigned;
+  const remark = inUse ? assigned && assigned !== inUse && ` (assigned: ${assigned})` : " (not seen)";
+  return [own ? own + (remark || "") : [], addresses.filter((it) => it !== own)].flat();
+}
+
 export function vmTable(vms, query) {
-  const addresses = (vm) => [...new Set([vm.assigned_address ?? [], vm.addresses].flat())];
   const found = vms.filter((it) =>
-    matches(query, [it.name, it.vm, it.mac, addresses(it), it.network, it.host, it.port]),
+    matches(query, [it.name, it.vm, it.mac, addressesOf(it), it.network, it.host, it.port]),
   );
   const columns = {
     VM: (it) => [vmLink(it), harmBadge(it)],
-    Network: (it) => networkLink(it.network),
+    Network: (it) => (it.deleted_network ? `${it.deleted_network} (deleted)` : networkLink(it.network)),
     Host: (it) => [hostLink(it.host), it.last_seen && [" ", badge(["warning", ["last seen ", time(it.last_seen)]])]],
     MAC: (it) => it.mac,
-    Addresses: (it) => listed(addresses(it), String, 3),
+    Addresses: (it) => listed(addressesOf(it), String, 3),
     Port: (it) => (it.is_waiting ? `${it.port} (waiting)` : it.port),
   };
   return table("VMs", harmedFirst(found.sort(compareVms)), columns, (it) => `${it.host} ${it.port}`);

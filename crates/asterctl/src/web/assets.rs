@@ -16,6 +16,7 @@ const FILES: &[(&str, &str)] = embed![
     "/changes/dialog.js",
     "/changes/firewall.js",
     "/changes/form.js",
+    "/changes/interfaces.js",
     "/changes/inventory.js",
     "/changes/moves.js",
     "/changes/network-form.js",

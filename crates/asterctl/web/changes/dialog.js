@@ -19,6 +19,7 @@ import { isOperator, readStatus, redraw, refresh } from "../store.js";
 import { errorMessage, note, prose } from "../widgets.js";
 import { silenceAlarm, unsilenceAlarm } from "./alarms.js";
 import { firewallChanges } from "./firewall.js";
+import { removeInterface, setInterface } from "./interfaces.js";
 import { addHost, addPool } from "./inventory.js";
 import { drainHost, moveCenter, undrainHost } from "./moves.js";
 import { createNetwork, deleteNetwork, editNetwork, renameNetwork, restoreNetwork } from "./network.js";
@@ -30,6 +31,8 @@ const CHANGES = new Map([
   ["delete", deleteNetwork],
   ["rename", renameNetwork],
   ["restore", restoreNetwork],
+  ["interface", setInterface],
+  ["interface-remove", removeInterface],
   ["add-pool", addPool],
   ["add-host", addHost],
   ["move", moveCenter],

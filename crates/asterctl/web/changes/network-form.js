@@ -48,6 +48,9 @@ const HELP = {
   "Preferred star-center": "The host that carries the traffic of its pool while it is available.",
 };
 
+/** The settings of the pools that the operator has unticked, in case they are ticked again. */
+const unticked = new WeakMap();
+
 /** Name, encapsulation and VNI can be chosen only for a new network. */
 export function networkForm(config, status, isNew) {
   const description = field("Description", input(config, "description", { maxlength: 255 }));
@@ -144,8 +147,11 @@ function poolRow(config, pool, hosts) {
   }
   const options = [...transports].sort();
   const onchange = editing(({ checked }) => {
-    if (checked) config.pools[pool] = { transport: options[0][0] };
-    else delete config.pools[pool];
+    if (checked) config.pools[pool] = unticked.get(config)?.[pool] ?? { transport: options[0][0] };
+    else {
+      unticked.set(config, { ...unticked.get(config), [pool]: attachment });
+      delete config.pools[pool];
+    }
     if (!checked && config.preferred_pool === pool) delete config.preferred_pool;
     if (!checked && config.gateway?.pool === pool) delete config.gateway;
   });

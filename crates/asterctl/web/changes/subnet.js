@@ -2,23 +2,46 @@
 
 import { h } from "../dom.js";
 import { note } from "../widgets.js";
-import { editing, field, input } from "./form.js";
+import { editing, field } from "./form.js";
 
 /**
- * @typedef {{ prefix: string, range?: string, router?: string, dns?: string[], pins?: Record<string, string> }} Subnet
- * @typedef {{ subnet?: Subnet, gateway?: object }} Config
+ * @typedef {Partial<Record<"range" | "router" | "domain" | "boot_file" | "boot_server", string>>} Texts
+ * @typedef {Partial<Record<"dns" | "unrouted" | "reserved", string[]>>} Lists
+ * @typedef {Partial<Record<"pins" | "routes", Record<string, string>>>} Maps
+ * @typedef {{ prefix: string } & Texts & Lists & Maps} Subnet
+ * @typedef {{ subnet?: Subnet }} Config
  */
 
-/** What the operator has typed into the lists. Their values would lose separators at the end. */
+/** The label, the placeholder and the flag of each field. */
+const TEXTS = /** @type {const} */ ({
+  range: ["Range", "all, or FIRST-LAST", "range"],
+  router: ["Router", "none", "router"],
+  domain: ["Domain", "none", "domain"],
+});
+const LISTS = /** @type {const} */ ({
+  dns: ["DNS servers", "none", "dns"],
+  reserved: ["Reserved addresses", "none", "reserve"],
+  unrouted: ["Without a default route", "vm:NAME, tag:TAG, ...", "unrouted"],
+});
+const MAPS = /** @type {const} */ ({
+  routes: ["Routes", "PREFIX=ROUTER, ..."],
+  pins: ["Pins", "vm:NAME=ADDRESS, ..."],
+});
+
+/** @type {<T extends object>(object: T) => [keyof T, T[keyof T]][]} */
+const entries = (object) => /** @type {any} */ (Object.entries(object));
+
+/** What the operator has typed into the fields. Their values would lose spaces and separators at the end. */
 const typed = new WeakMap();
+/** The subnet of a form whose prefix is empty for the moment. */
+const setAside = new WeakMap();
 
 /** @param {Config} config */
 export function subnetFields(config) {
   const { subnet } = config;
-  // A gateway excludes a subnet. One that is set must stay visible, so that it can be removed.
-  if (config.gateway && !subnet) return null;
   const oninput = editing((/** @type {HTMLInputElement} */ { value }) => {
-    config.subnet = value ? Object.assign(config.subnet ?? {}, { prefix: value }) : undefined;
+    setAside.set(config, Object.assign(subnet ?? setAside.get(config) ?? {}, { prefix: value.trim() }));
+    config.subnet = value.trim() ? setAside.get(config) : undefined;
   });
   const prefix = { name: "subnet", value: subnet?.prefix ?? "", placeholder: "none, or 192.168.7.0/24", oninput };
   return [
@@ -26,10 +49,9 @@ export function subnetFields(config) {
       "div.fields",
       field("Subnet (DHCP)", h("input", { ...prefix, autocomplete: "off" })),
       subnet && [
-        field("Range", input(subnet, "range", { placeholder: "all, or FIRST-LAST" })),
-        field("Router", input(subnet, "router", { placeholder: "none" })),
-        field("DNS servers", list(subnet, "dns", (subnet.dns ?? []).join(", "), "none", (items) => items)),
-        field("Pins", list(subnet, "pins", pins(subnet).join(", "), "vm:NAME=ADDRESS, ...", readPins)),
+        entries(TEXTS).map(([name, it]) => control(subnet, name, it, subnet[name] ?? "", (it) => it || undefined)),
+        entries(LISTS).map(([name, it]) => control(subnet, name, it, (subnet[name] ?? []).join(", "), readList)),
+        entries(MAPS).map(([name, it]) => control(subnet, name, it, pairs(subnet[name]).join(", "), readMap)),
       ],
     ),
     subnet && note("Each VM gets an address and the MTU by DHCP. VMs that start need a leading controller for that."),
@@ -39,39 +61,45 @@ export function subnetFields(config) {
 /** The flags that turn one subnet, or none, into another. @param {Subnet} [before] @param {Subnet} [after] */
 export function subnetFlags(before, after) {
   if (!after) return before ? ["--no-subnet"] : [];
-  const setting = (/** @type {"range" | "router" | "dns"} */ name) => {
-    const [old, now] = [before, after].map((it) => [it?.[name] ?? []].flat());
-    if (String(old) === String(now)) return [];
-    return now.length > 0 ? now.flatMap((value) => [`--${name}`, value]) : [`--no-${name}`];
+  /** @param {(subnet?: Subnet) => string[]} read @param {string} flag @param {string} removal */
+  const setting = (read, flag, removal = `--no-${flag}`) => {
+    if (String(read(before)) === String(read(after))) return [];
+    return read(after).length > 0 ? read(after).flatMap((value) => [`--${flag}`, value]) : [removal];
   };
+  const plain = entries({ ...TEXTS, ...LISTS });
   const removed = Object.keys(before?.pins ?? {}).filter((vm) => !Object.hasOwn(after.pins ?? {}, vm));
   return [
     ...(before?.prefix === after.prefix ? [] : ["--subnet", after.prefix]),
-    ...setting("range"),
-    ...setting("router"),
-    ...setting("dns"),
-    ...pins(after).flatMap((pin) => (pins(before).includes(pin) ? [] : ["--pin", pin])),
+    ...plain.flatMap(([name, [, , flag]]) => setting((it) => [it?.[name] ?? []].flat(), flag)),
+    ...setting((it) => pairs(it?.routes), "route", "--no-routes"),
+    ...pairs(after.pins).flatMap((pin) => (pairs(before?.pins).includes(pin) ? [] : ["--pin", pin])),
     ...removed.flatMap((vm) => ["--no-pin", vm]),
   ];
 }
 
-/** @param {Subnet} [subnet] */
-const pins = (subnet) => Object.entries(subnet?.pins ?? {}).map(([vm, address]) => `${vm}=${address}`);
+/** @param {Record<string, string>} [map] */
+export const pairs = (map) => Object.entries(map ?? {}).map(([key, address]) => `${key}=${address}`);
 
-/** A name may contain `=`, and an address can't. @param {string[]} items */
-const readPins = (items) =>
-  Object.fromEntries(items.map((it) => it.match(/^(.*?)\s*=\s*([^=]*)$/)?.slice(1) ?? [it, ""]));
+/** @param {string} text */
+export const readList = (text) => text.split(",").flatMap((it) => it.trim() || []);
+
+/** A name may contain spaces and `=`, and an address can't. So a space after an address separates, too. */
+const readMap = (/** @type {string} */ text) =>
+  Object.fromEntries(
+    readList(text.replace(/(=\s*\d+(\.\d+){3})\s+(?=\S)/g, "$1,")).map(
+      (it) => it.match(/^(.*?)\s*=\s*([^=]*)$/)?.slice(1) ?? [it, ""],
+    ),
+  );
 
 /**
- * A control for values with commas between them.
- * @param {Subnet} subnet @param {"dns" | "pins"} name @param {string} text @param {string} placeholder
- * @param {(items: string[]) => unknown} read
+ * @param {Subnet} subnet @param {keyof Subnet} name @param {readonly string[]} words the label and the placeholder
+ * @param {string} text @param {(text: string) => unknown} read
  */
-function list(subnet, name, text, placeholder, read) {
+function control(subnet, name, [label, placeholder], text, read) {
   const oninput = editing((/** @type {HTMLInputElement} */ { value }) => {
     typed.set(subnet, { ...typed.get(subnet), [name]: value });
-    const items = value.split(",").map((it) => it.trim());
-    Object.assign(subnet, { [name]: read(items.filter(Boolean)) });
+    Object.assign(subnet, { [name]: read(value.trim()) });
   });
-  return h("input", { name, value: typed.get(subnet)?.[name] ?? text, placeholder, autocomplete: "off", oninput });
+  const value = typed.get(subnet)?.[name] ?? text;
+  return field(label, h("input", { name, value, placeholder, autocomplete: "off", oninput }));
 }

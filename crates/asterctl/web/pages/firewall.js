@@ -21,6 +21,8 @@ import { badge, card, facts, heading, hostLink, listed, loaded, networkLink, not
  * @property {boolean} assigned_addresses
  * @property {{ name: string, selectors: string[] }[]} groups
  * @property {{ selector: string, addresses: string[] }[]} addresses
+ * @property {{ selector: string, addresses: string[] }[]} macs
+ * @property {{ max_broadcasts: number, max_macs: number } | null} limits
  * @property {Rule[]} rules
  * @property {number} default_hits
  * @property {number} forged_frames
@@ -194,7 +196,7 @@ function membersCard({ members }) {
 }
 
 /** @param {Firewall} firewall */
-function stateCard({ fail, routers, assigned_addresses, hosts, forged_frames }) {
+function stateCard({ fail, routers, assigned_addresses, macs, limits, hosts, forged_frames }) {
   return card(
     "State",
     facts({
@@ -202,6 +204,8 @@ function stateCard({ fail, routers, assigned_addresses, hosts, forged_frames }) 
       Fail: fail,
       Routers: routers.length > 0 ? words(routers) : "none",
       "Assigned addresses": assigned_addresses && "VMs are held to them",
+      "Further MAC addresses": macs.length > 0 && words(macs.map((it) => `${it.selector}: ${it.addresses.join(", ")}`)),
+      Limits: limits && `${limits.max_broadcasts} broadcasts per second, ${limits.max_macs} MAC addresses`,
       "Forged frames": forged_frames,
     }),
   );

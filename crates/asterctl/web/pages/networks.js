@@ -2,6 +2,7 @@
 
 import { networkPath } from "../api.js";
 import { changeButton } from "../changes/dialog.js";
+import { pairs } from "../changes/subnet.js";
 import { h } from "../dom.js";
 import { attachCard, nextStep } from "../guide.js";
 import { alarmsAbout, explanation, readForecast, recentEvents, vmCard } from "../panels.js";
@@ -23,6 +24,7 @@ import {
   note,
   poolLink,
   prose,
+  table,
   textFilter,
 } from "../widgets.js";
 
@@ -57,6 +59,7 @@ export function networkPage(status, name) {
           "div.stack",
           topologyCard(topology, vms),
           vmCard((vm) => vm.network === name),
+          network && interfacesCard(network),
           card("Explanation", explanation(networkPath(name))),
         ),
         h(
@@ -95,23 +98,45 @@ function gatewayBanner({ host, problem }) {
   return h("p.banner.warning", h("strong", "Gateway"), " at ", hostLink(host), ": ", prose(problem));
 }
 
+/** @param {{ name: string, interfaces?: Record<string, object> }} network */
+function interfacesCard({ name: network, interfaces = {} }) {
+  const rows = Object.entries(interfaces).map(([name, it]) => ({ name, ...it }));
+  const button = (label, change, entry) => changeButton(label, change, { network, entry });
+  const columns = {
+    Interface: (it) => it.name,
+    MAC: (it) => it.mac,
+    Address: (it) => it.assigned_address,
+    Tags: (it) => listed(it.tags, (tag) => h("bdi", tag), 5),
+    "": ({ name }) => h("div.actions", button("Edit", "interface", name), button("Remove", "interface-remove", name)),
+  };
+  return card(
+    null,
+    h("div.heading", h("h2", "Declared interfaces"), h("div.actions", button("Declare", "interface"))),
+    rows.length > 0
+      ? table("interfaces", rows, columns, (it) => it.name)
+      : note("A declared interface gives a VM its name, tags and address, also when the VM is built again."),
+  );
+}
+
 function sharingText({ shared_with }) {
   const others = shared_with.length > 0 ? listed(shared_with, networkLink) : "no other network yet";
   return ["shared with ", others];
 }
 
-/**
- * @param {{ prefix: string, range?: string, router?: string, dns: string[], pins: object, size: number, used: number }}
- *   subnet
- */
-function subnetFacts({ prefix, range, router, dns, pins, size, used }) {
-  const pinned = Object.entries(pins).map(([vm, address]) => `${vm}=${address}`);
+/** @param {import("../changes/subnet.js").Subnet & { size: number, used: number }} subnet */
+function subnetFacts(subnet) {
+  const some = (/** @type {string[]} */ items = []) => items.length > 0 && listed(items, String, 10);
   return {
-    Subnet: `${prefix}, ${used} of ${size} addresses taken`,
-    Range: range,
-    Router: router,
-    "DNS servers": dns.length > 0 && dns.join(", "),
-    Pins: pinned.length > 0 && listed(pinned, String, 10),
+    Subnet: subnet.prefix,
+    Range: `${subnet.range ?? "all"}, ${subnet.used} of ${subnet.size} addresses taken`,
+    Reserved: some(subnet.reserved),
+    Router: subnet.router,
+    Unrouted: some(subnet.unrouted),
+    Routes: some(pairs(subnet.routes)),
+    "DNS servers": some(subnet.dns),
+    Domain: subnet.domain,
+    "Boot file": subnet.boot_file && [subnet.boot_file, subnet.boot_server && ` from ${subnet.boot_server}`],
+    Pins: some(pairs(subnet.pins)),
   };
 }
 

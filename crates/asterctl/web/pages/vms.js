@@ -6,7 +6,7 @@ import { href, route } from "../route.js";
 import { harmOf, readVmEvents, readVms } from "../store.js";
 import { vmTable } from "../tables.js";
 import { counted, matches, portName, vmName } from "../text.js";
-import { card, facts, harmedFirst, heading, hostLink, listed, loaded, note, textFilter } from "../widgets.js";
+import { card, facts, harmedFirst, heading, hostLink, listed, loaded, note, textFilter, time } from "../widgets.js";
 
 export function vmsPage({ hosts }) {
   const { q } = route().params;
@@ -39,13 +39,22 @@ export function vmPage({ alarms }, host) {
     const vm = interfaces.find((it) => !it.is_waiting) ?? interfaces[0];
     const inTopology = (it) =>
       h("a", { href: href("networks", it.network, { select: `host:${it.host}` }) }, it.network);
+    const attached = interfaces.filter((it) => it.network);
     const trace = h("a.button", { href: href("trace", "", { from: vm.mac || portName(vm) }) }, "Trace");
     const harm = harmedFirst(interfaces).map(harmOf).find(Boolean);
     const ports = new Set(interfaces.map(portName));
     const namesIt = (alarm) => [...alarm.vms, ...alarm.vms_at_risk].some((it) => ports.has(portName(it)));
     return [
       heading(vmName(vm), harm && [harm.severity, harm.word], trace),
-      card("Details", facts({ Id: vm.vm, Host: hostLink(vm.host), Topology: listed(interfaces, inTopology) })),
+      card(
+        "Details",
+        facts({
+          Id: vm.vm,
+          Host: hostLink(vm.host),
+          Topology: listed(attached, inTopology),
+          DHCP: vm.dhcp && [vm.dhcp.text, ", ", time(vm.dhcp.at)],
+        }),
+      ),
       card("Interfaces", vmTable(interfaces)),
       alarmList(alarms.filter(namesIt)),
     ];

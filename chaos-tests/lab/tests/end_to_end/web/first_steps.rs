@@ -106,7 +106,22 @@ fn add_subnet(browser: &Browser) -> Result<()> {
     apply(browser, "Apply")?;
     browser.expect("[aria-label=VMs]", "10.7.0.2")?;
     browser.expect("main", "1 of 252 addresses taken")?;
-    inspect(browser, "subnet")
+    inspect(browser, "subnet")?;
+
+    // A new prefix keeps the other fields.
+    activate(browser, "a.button", "Edit")?;
+    browser.press("[name=subnet]", "", &"\u{e003}".repeat("10.7.0.0/24".len()))?;
+    submit(browser, "subnet", "10.7.0.0/23 ")?;
+    browser.expect("dialog pre", "network update blue --subnet 10.7.0.0/23 --wait")?;
+    apply(browser, "Apply")?;
+
+    activate(browser, "a.button", "Declare")?;
+    browser.press("[name=name]", "", "db")?;
+    submit(browser, "tags", "sql, prod")?;
+    browser.expect("dialog pre", "interface set blue db --tag sql --tag prod")?;
+    apply(browser, "Apply")?;
+    browser.expect("[aria-label=interfaces]", "prod")?;
+    inspect(browser, "interfaces")
 }
 
 fn add_silent_host(browser: &Browser) -> Result<()> {

@@ -82,6 +82,7 @@ fn only_listed_operations_are_accepted_and_they_survive_the_wire() {
         move_center
         move_pool_center
         open_session
+        release_addresses
         release_network
         remove_host
         remove_pool

@@ -146,8 +146,11 @@ fn a_pin_takes_its_address_from_another_vm_and_follows_the_name() {
     assert_eq!(cluster.addresses([2]), [taken]);
     cluster.record([2], false, 0);
     assert_eq!(cluster.addresses([0, 2]), [taken, former]);
-    let settled = [(mac(0), cluster.network().addresses.assignments.get(mac(0)).unwrap().offered)].into();
-    cluster.report([].into(), GuestReport { settled, ..GuestReport::default() }, UNDO_MS);
+    // The first holder of the address gives it up, and then the copy takes it.
+    for mac in [1, 0].map(mac) {
+        let settled = [(mac, cluster.network().addresses.assignments.get(mac).unwrap().offered)].into();
+        cluster.report([].into(), GuestReport { settled, ..GuestReport::default() }, UNDO_MS);
+    }
     cluster.run("update n pin=vm:v2@-");
     assert_eq!(cluster.addresses([0]), [taken]);
 }

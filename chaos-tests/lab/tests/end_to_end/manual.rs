@@ -23,7 +23,7 @@ fn gateway_can_be_pasted() {
 
 #[test]
 fn addresses_can_be_pasted() {
-    end_to_end!(|| follow(&mut stage::cluster(2, 2)?, "tasks/ADDRESSES.md"));
+    end_to_end!(|| follow(&mut with_vlan()?, "tasks/ADDRESSES.md"));
 }
 
 #[test]

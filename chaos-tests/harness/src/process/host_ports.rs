@@ -38,6 +38,12 @@ fn judge_host(world: &World, host: &Host, excused: u64) -> Result<()> {
 
 /// The frames for the own interfaces of the bridges with VMs.
 fn frames(host: &Host) -> Result<u64> {
+    // The database can list a bridge that the switch has not made yet, or is removing.
+    let read = || read_frames(host).map_err(|error| error.chain());
+    asterism_lab::wait::until("each bridge has counters", std::time::Duration::from_secs(10), read)
+}
+
+fn read_frames(host: &Host) -> Result<u64> {
     let is_for_vms = |bridge: &String| bridge.strip_prefix("ast").is_some_and(|id| id.parse::<u32>().is_ok());
     let mut frames = 0;
     for bridge in host.vsctl().bridges()?.into_iter().filter(is_for_vms) {

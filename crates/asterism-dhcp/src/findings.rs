@@ -27,6 +27,9 @@ pub enum Finding {
     Outdated,
     /// Its guest has kept an earlier address or mask for too long.
     KeepsAddress,
+    /// Its guest has kept an earlier server for too long, whose address belongs to the site behind the
+    /// gateway.
+    KeepsServer(Ipv4Addr),
     /// Its guest has kept only earlier routes or DNS settings for too long.
     KeepsSettings,
     /// Its guest refuses this address, since another machine answers there.
@@ -77,7 +80,8 @@ pub fn findings(server: &Server, running: &[Interface<'_>], now: Timestamp) -> V
         } else if outdated.iter().any(moves) {
             Some(Finding::KeepsAddress)
         } else {
-            Some(Finding::KeepsSettings)
+            let hidden = outdated.iter().map(|lease| lease.server).find(|it| server.hides(*it));
+            Some(hidden.map_or(Finding::KeepsSettings, Finding::KeepsServer))
         });
 
         let declined = exchange.and_then(|it| it.declined).filter(|(_, at)| !is_older(*at, DECLINE_S));

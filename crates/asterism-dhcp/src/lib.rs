@@ -134,6 +134,11 @@ impl Server {
         address == self.address || self.addresses.servers().contains(&address)
     }
 
+    /// Whether the server answers at an address that a machine behind the gateway may have.
+    fn hides(&self, address: Ipv4Addr) -> bool {
+        self.has_gateway && !self.subnet.dynamic_range().contains(address) && self.answers_at(address)
+    }
+
     fn decide(&self, client: Mac, message: &Message<'_>) -> Option<AnswerKind> {
         // The leader is about to record that it runs, and may give it another address then.
         if self.record.members.get(&client).is_some_and(|member| member.is_halted) {

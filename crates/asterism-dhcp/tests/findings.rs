@@ -86,3 +86,14 @@ fn a_guest_without_an_address_has_the_reason() {
     let fixed = Interface { claims: [(ip(99), false)].into(), ..Interface::new(WEB, "web") };
     assert_eq!(found(&server(), fixed), [Finding::OtherAddress(ip(99))]);
 }
+
+#[test]
+fn an_earlier_server_that_hides_a_machine_of_the_site_is_named() {
+    let old = server();
+    let moved = changed(&[&format!("reserve={}", old.address)]);
+    for (has_gateway, finding) in [(true, Finding::KeepsServer(old.address)), (false, Finding::KeepsSettings)]
+    {
+        let new = Server { has_gateway, ..moved.clone() };
+        assert_eq!(findings(&new, &guests([&old, &new]), at(OVERDUE)), [(WEB, finding)]);
+    }
+}

@@ -12,7 +12,7 @@ pub fn judge(finding: Finding) -> (Harm, Kind) {
         Finding::Kept(Obstacle::Full) | Finding::AsksAs(_) => (Harm::Risk, Kind::NoAddress),
         Finding::AlsoAsksAs(_) => (Harm::None, Kind::NoAddress),
         Finding::Apart => (Harm::Loss, Kind::OutdatedLease),
-        Finding::KeepsAddress => (Harm::Risk, Kind::OutdatedLease),
+        Finding::KeepsAddress | Finding::KeepsServer(_) => (Harm::Risk, Kind::OutdatedLease),
         Finding::Kept(_) | Finding::Outdated => (Harm::Pending, Kind::OutdatedLease),
         Finding::KeepsSettings => (Harm::None, Kind::OutdatedLease),
         Finding::OtherAddress(_) | Finding::Silent => (Harm::None, Kind::OtherAddress),
@@ -47,6 +47,10 @@ impl Wording<'_> {
             Finding::KeepsAddress => {
                 (format!("{has} kept an earlier address or mask for over {overdue} minutes"), restart.into())
             }
+            Finding::KeepsServer(address) => (
+                format!("still renew{s} at {address}, so no VM reaches that address behind the gateway"),
+                restart.into(),
+            ),
             Finding::KeepsSettings => (
                 format!("{has} kept earlier routes or DNS settings for over {overdue} minutes"),
                 restart.into(),
